@@ -15,6 +15,8 @@ from lab.status import table
 COMMANDS = {
     "up": "bring every host up; those that run are left alone",
     "down": "end every host and remove all traces, disks included",
+    "save": "keep the lab as it is now, under a name",
+    "restore": "put a lab that was saved in the place of what there is",
     "status": "show what each host is like",
     "check": "say what this machine lacks for a lab",
     "boot": "switch hosts on",
@@ -47,6 +49,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         command = commands.add_parser(name, help=text, description=text)
         if name == "up":
             command.add_argument("--suite", help="bookworm or trixie (default: $SUITE)")
+        elif name in ("save", "restore"):
+            command.add_argument("name", nargs="?", default="deployed", help="default: deployed")
         elif name == "status":
             command.add_argument("--json", action="store_true", help="for programs")
         elif name in ON_HOSTS:
@@ -93,6 +97,8 @@ def _run(options: argparse.Namespace) -> int:
     began = time.monotonic()
     if options.command == "up":
         lab.up(options.suite)
+    elif options.command in ("save", "restore"):
+        getattr(lab, options.command)(options.name)
     elif options.command in ("kill", "cut"):
         getattr(lab, options.command)(*names)
     elif names:

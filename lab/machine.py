@@ -1,4 +1,7 @@
-"""The lab as programs use it: `Lab.load("inventory/lab.yml").up()`, then hosts by name."""
+"""The lab as programs use it: `Lab.load("inventory/lab.yml").up()`, then hosts by name.
+
+Over 300 lines: it is the one door to the lab, with a short method for each of its commands.
+"""
 
 import os
 import shutil
@@ -11,7 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from lab import host as hosts
-from lab import image, network, packages, require, ssh, status, uplink
+from lab import image, network, packages, require, saved, ssh, status, uplink
 from lab import plan as plans
 from lab.network import enter
 from lab.shell import LabError, Late, run, together, wait_until
@@ -89,6 +92,23 @@ class Lab:
             (self.plan.folder / "base").unlink(missing_ok=True)
             shutil.rmtree(self.plan.state, ignore_errors=True)
             hosts.sweep(self.plan)
+
+    def save(self, name: str) -> None:
+        """Keep the lab as it is now. Its hosts die at once, and are booted again."""
+        kept, names = saved.folder(self.plan, name), [one.name for one in self.plan.machines]
+        with self._alone():
+            self.kill(*names)
+            saved.keep(self.plan, kept)
+        self.up()
+
+    def restore(self, name: str) -> None:
+        """Put a lab that was saved in the place of what there is, and boot it."""
+        kept = saved.find(self.plan, name)
+        self._own_folder()
+        self.down()
+        with self._alone():
+            saved.copy(kept, self.plan.folder)
+        self.up()
 
     def status(self) -> list[HostStatus]:
         """What each host of the inventory is like, in its order."""

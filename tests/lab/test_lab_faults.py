@@ -281,6 +281,16 @@ def test_a_host_whose_supervisor_died_is_repaired(lab: Lab) -> None:
     assert shell(lab, "one", "systemctl is-system-running") == "running"
 
 
+def test_a_lab_that_was_saved_comes_back_as_it_was(lab: Lab) -> None:
+    shell(lab, "one", "echo saved > kept")
+    lab.save("mine")
+    lab.replace("one")
+    with pytest.raises(LabError, match="there is: mine"):
+        lab.restore("yours")
+    lab.restore("mine")
+    assert shell(lab, "one", "cat kept") == "saved"
+
+
 def test_two_commands_at_once_do_not_meet(lab: Lab) -> None:
     refused: list[LabError] = []
 
