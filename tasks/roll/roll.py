@@ -30,7 +30,7 @@ from tasks.lock import Held, Lock
 from tasks.roll.journal import Journal, durations
 from tasks.roll.prune import old
 from tasks.roll.screen import View, names, names_of, since
-from tasks.roll.step import EVERY, Stepper, Stopped
+from tasks.roll.step import EVERY, SERVERS, Stepper, Stopped
 
 GATE = 30.0  # seconds for a gate to open
 
@@ -162,8 +162,8 @@ class Roll:
         return following(self.cluster, left, seen)
 
     def look(self) -> Snapshot:
-        """The whole cluster and every machine."""
-        self.last = snapshot(ask.everything(self.cluster, self.sets))
+        """Every server and every machine."""
+        self.last = snapshot(ask.everything(self.cluster, self.sets, (*SERVERS, "overrides")))
         return self.last
 
     def refuse(self, seen: Snapshot) -> None:

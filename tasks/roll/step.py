@@ -38,7 +38,15 @@ DOING = {
     "reboot": "rebooting it",
     "install": "installing them",
 }
-AROUND = ("voters", "registry", "brokers", "topics", "machines", "groups")
+SERVERS = ("machines", "voters", "registry", "brokers", "topics")
+AROUND = (*SERVERS, "groups")
+# Each question costs the servers a TLS handshake, so a look asks only what the gates read. By
+# service: what they read of the process itself, and of all around it.
+ASKED = {
+    "zookeeper": (("machines", "voters"), SERVERS),
+    "kafka": (("machines", "registry", "brokers", "topics"), AROUND),
+    **dict.fromkeys(AIDES, (("machines",), ("machines",))),
+}
 
 
 class Stopped(Exception):
@@ -145,13 +153,18 @@ class Stepper:
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
         first: Snapshot | None = None  # a look when its process was new, to see consumers go on
+        alone, around = ASKED.get(step.service, (AROUND, AROUND))
+        parts = around
         while True:
             looked = time.monotonic()
-            seen = self.look_at(step.host)
+            seen = self.look_at(step.host, parts)
             machine = seen.machines.get(step.host)
             answered = looked if machine else answered
             own = gates.after(self.cluster, seen, step, first or seen)
-            rest = gates.around(self.cluster, seen, step, first or seen)
+            whole, parts = parts == around, alone if own else around
+            if not own and not whole:
+                continue  # it is well itself: from now on the rest counts
+            rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
             if first is None and machine and not gates.runs(machine, step) and _readable(seen):
                 first = seen
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
@@ -182,10 +195,10 @@ class Stepper:
                 raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)
             time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
 
-    def look_at(self, host: str) -> Snapshot:
-        """The cluster and one machine: quick enough for every second."""
+    def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
+        """Some `parts` of the cluster, and one machine: quick enough for every second."""
         mine = {host: [s for s in self.sets[host] if s.unit]}
-        return snapshot(ask.everything(self.cluster, mine, AROUND, disks=False))
+        return snapshot(ask.everything(self.cluster, mine, parts, disks=False))
 
     def last_words(self, step: Due, began: float) -> list[Finding]:
         """The first error that the process logged since its step began, for whoever mends it."""

@@ -85,6 +85,22 @@ def test_a_process_is_well_after_several_healthy_looks_in_a_row(
     assert len(list(looks)) == 1
 
 
+def test_only_looks_at_the_whole_cluster_end_a_step(monkeypatch: pytest.MonkeyPatch) -> None:
+    """While a process starts, the servers are asked for no more than it."""
+    well = captured.seen("healthy")
+    looks = iter([replace(well, brokers={})] * 2 + [well] * 4)
+    asked: list[bool] = []
+
+    def look_at(_: Stepper, __: str, parts: tuple[str, ...]) -> Snapshot:
+        asked.append(parts == golive.AROUND)
+        return next(looks)
+
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", look_at)
+    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
+    assert asked == [True, False, False, True, True, True]
+
+
 def test_a_process_that_is_not_well_gets_back_its_set_and_the_new_one_is_never_good(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
