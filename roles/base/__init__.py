@@ -17,19 +17,11 @@ from roles.sets.operations import activate, stage
 
 @deploy("Install the packages")
 def install() -> None:
-    release = RELEASES[kind().release]
-    if isinstance(roles.machine(), Database):
-        packages(name="Install PostgreSQL", names=["postgresql"])
-    else:
-        packages(
-            name="Install Java, Python and a time client",
-            names=[
-                release.java,
-                "python3",
-                "systemd-timesyncd|chrony|ntpsec|openntpd",
-                *(["nftables"] if cluster().firewall else []),
-            ],
-        )
+    """One operation for all machines: pyinfra would do two one after the other."""
+    names = [RELEASES[kind().release].java, "python3", "systemd-timesyncd|chrony|ntpsec|openntpd"]
+    names += ["nftables"] if cluster().firewall else []
+    database = isinstance(roles.machine(), Database)
+    packages(name="Install what is missing", names=["postgresql"] if database else names)
 
 
 @deploy("Prepare the host")
