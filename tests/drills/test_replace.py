@@ -22,7 +22,7 @@ from drills.outside import outside
 from drills.power import boot
 from lab.machine import Lab
 from tests.drills.own_topic import fill, topic
-from tests.lab.conftest import Figure
+from tests.lab.conftest import Figure, inventory_with
 
 pytestmark = pytest.mark.drill
 LONGEST = 1800.0  # seconds for a replacement, on a machine with much else to do
@@ -77,6 +77,23 @@ def test_a_destroyed_machine_is_replaced_by_one_command(
     figure(f"a destroyed machine ({what}) is replaced", done.seconds)
     again = went_well(fab(cluster.path, "replace", name))
     assert "nothing to replace" in again.text
+
+
+def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
+    whole: Ground, cluster: Cluster, lab: Lab, tmp_path: Path, figure: Figure
+) -> None:
+    """And another one at the old address takes its place: the lab is as it was."""
+    name, fenced = list(cluster.hosts)[-1], tmp_path / "fenced"
+    address = str(lab.plan.machine(name).address + 20)
+    own = {"address": address, "fence": ["touch", str(fenced)]}
+    moved = inventory_with(cluster, tmp_path, **{f"hosts__{name}": own})
+    words = [word for word in replaced(Lab.load(moved), name) if word != "--off"]
+    done = went_well(fab(moved, *words, "--yes", seconds=LONGEST))
+    assert fenced.exists()
+    assert "has a new address" in done.text
+    figure("a machine at a new address replaces another", done.seconds)
+    whole.flows()
+    went_well(fab(cluster.path, *replaced(lab, name), seconds=LONGEST))
 
 
 def test_a_gigabyte_comes_as_fast_as_the_limit_allows(

@@ -1,0 +1,72 @@
+"""Every machine is rebooted and patched under a load, and what piles up is removed."""
+
+from __future__ import annotations
+
+import pytest
+
+import connect
+from cluster.files.layout import KAFKA
+from cluster.model import Cluster
+from cluster.roll.commands import sh
+from drills.fab import Running, fab
+from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
+from tests.lab.conftest import Figure, everywhere
+
+LONGEST = 1500.0  # seconds for all machines
+# dpkg takes the Java that is installed for an older one: apt then really replaces its files.
+OLDER = (
+    r"sed -i '/^Package: openjdk-.*-jre-headless$/,/^$/s/^Version: .*/&~old/' /var/lib/dpkg/status"
+)
+pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
+
+
+def boots(cluster: Cluster) -> dict[str, str]:
+    look = "cat /proc/sys/kernel/random/boot_id"
+    return everywhere(cluster.nodes, lambda name: connect.run(cluster, name, look))
+
+
+def test_each_machine_is_rebooted_once_though_the_command_is_killed(
+    cluster: Cluster, figure: Figure
+) -> None:
+    before = boots(cluster)
+    with flowing(cluster, "reboot", LITTLE) as stream:
+        with stream.fault("fab reboot all"):
+            with Running(cluster.path, "reboot", "all") as running:
+                first = running.says("healthy after", LONGEST).split()[1].rstrip(":")
+            done = went_well(fab(cluster.path, "reboot", "all", seconds=LONGEST))
+        figure(
+            "fab reboot all: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE
+        )
+    assert first in cluster.nodes
+    assert f"{first}: rebooting" not in done.text
+    assert not boots(cluster).items() & before.items()
+
+
+def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_machine(
+    cluster: Cluster, figure: Figure
+) -> None:
+    java, *_, asks = cluster.nodes
+    went_well(fab(cluster.path, "patch", "all", seconds=LONGEST))  # the lab's image may be old
+    connect.run(cluster, java, OLDER)
+    connect.run(cluster, asks, "touch /run/reboot-required")
+    booted, before = boots(cluster), servers(cluster)
+    with flowing(cluster, "patch", LITTLE) as stream:
+        with stream.fault("fab patch all"):
+            went_well(fab(cluster.path, "patch", "all", seconds=LONGEST))
+        figure(
+            "fab patch all: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE
+        )
+    assert [name for name, boot in boots(cluster).items() if boot != booted[name]] == [asks]
+    after = servers(cluster)
+    assert all(after[java][name].pid != unit.pid for name, unit in before[java].items())
+    assert all(after[name] == before[name] for name in before.keys() - {java, asks})
+    assert "nothing to patch" in went_well(fab(cluster.path, "patch", "all")).text
+
+
+def test_what_was_put_aside_is_named_and_removed(cluster: Cluster) -> None:
+    host, aside = next(iter(cluster.hosts)), f"{KAFKA}/damaged"
+    connect.run(cluster, host, sh(f"mkdir -p {aside}", f"fallocate -l 5MB {aside}/old"))
+    assert "fab prune" in fab(cluster.path, "status").text
+    assert aside in went_well(fab(cluster.path, "prune", "--yes")).text
+    assert "damaged" not in connect.run(cluster, host, f"ls {KAFKA}")
+    assert "fab prune" not in went_well(fab(cluster.path, "status")).text
