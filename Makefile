@@ -2,11 +2,16 @@
 # Your own machines: INVENTORY=inventory/production.yml make deploy verify
 
 export INVENTORY ?= inventory/lab.yml
-PYTHON ?= python3
+# Debian's own Python where it is new enough: the hosts run the same, and it is built for speed.
+export PYTHON ?= $(shell /usr/bin/python3 -c 'import sys, tomllib; print(sys.executable)' 2>/dev/null || echo python3)
+# Without its bytecode each command would compile the project anew.
+unexport PYTHONDONTWRITEBYTECODE
 VENV := .venv/bin/
+# 3: every record is there, and a pause missed its target. make has one code for all failures, and this is none.
+OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  check push five drills unit mutations lint audit-deps parts bench clean
+  check push five drills unit mutations lint audit-deps parts bench bench-tls clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -48,7 +53,7 @@ verify: setup ## check everything on INVENTORY; safe on production at any time; 
 	@$(VENV)python -m tests.verify
 
 demo: setup build/lab/postgresql.password ## bring the lab up, deploy, stream, break things, show that nothing is missing
-	@$(VENV)python -m drills.demo
+	@$(VENV)python -m drills.demo $(OR_SLOW)
 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
@@ -82,7 +87,7 @@ five: dist ## five brokers of which any two die, on a lab of their own
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m lab down
 
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
-	@$(VENV)python -m drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS))
+	@$(VENV)python -m drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
 unit: setup ## the unit tests: a minute, no root
 	@$(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
@@ -107,6 +112,9 @@ parts: setup build/tools/.whole ## every jar and Python package with its checksu
 bench: setup ## on the lab: what flushing each record costs, how long an audit of a million takes
 	@$(VENV)python -m bench.flush
 	@$(VENV)python -m bench.missed
+
+bench-tls: dist build/lab/postgresql.password ## what TLS costs in throughput, pauses and a deploy; makes the lab anew
+	@$(VENV)python -m bench.tls
 
 clean: lab-down ## remove what was built, the caches too
 	rm -rf build .venv

@@ -37,6 +37,7 @@ if "node" in host.groups:  # the hosts and the witnesses
     before.refuse()
     firewall.refuse()
     before.report()
+    identity.forget()
 
 base.install()
 base.configure()

@@ -19,7 +19,11 @@ fab replace     a bare machine takes the place of one that died for good
 fab identity    with TLS: the folder that lets a feed, or another program elsewhere, connect
 fab certs       every certificate, until when it is good, and whether the servers show it
 fab renew       all certificates anew, now: also where they have ended and nothing connects
+fab authority   other authorities take over, in two steps
+fab secure      a running cluster moves from plaintext to TLS, stage by stage
 fab move-voter  the running ensemble gets the inventory's voters, one at a time
+
+Over 300 lines: fab reads all tasks from this one file. It holds their options, and no logic.
 """
 
 from __future__ import annotations
@@ -334,6 +338,37 @@ def renew(_: Connection, identity: str = "all", without: str = "") -> None:
     from tasks.identity import renew
 
     sys.exit(renew.main(identity))
+
+
+@task(help={"retire": "the second step: the old authorities count no more", "yes": "do not ask"})
+def authority(_: Connection, retire: bool = False, yes: bool = False) -> None:
+    """Let other authorities take over, in two steps. No server restarts. Run again, it goes on."""
+    from tasks.identity import succession
+
+    sys.exit(succession.main(retire, yes))
+
+
+@task(
+    help={
+        "close": "go on to the end: close the plaintext port, once no client uses it",
+        "back": "go back to plaintext; not after --close",
+        "dry": "show where the cluster stands, and change nothing",
+        "yes": "do not ask",
+        "wait": "seconds that a process may take to be healthy again (default: 180)",
+    }
+)
+def secure(
+    _: Connection,
+    close: bool = False,
+    back: bool = False,
+    dry: bool = False,
+    yes: bool = False,
+    wait: int = 180,
+) -> None:
+    """Move a running cluster from plaintext to TLS, stage by stage. Run again, it goes on."""
+    from tasks.secure import secure
+
+    sys.exit(secure.main(close, back, dry, yes, wait))
 
 
 @task(

@@ -25,7 +25,7 @@ java default-jre-headless
 python3 python3
 PACKAGES
 )
-python3 -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
+"${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
 [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
 missing=$(echo $missing)
 [ -n "$missing" ] || exit 0

@@ -4,6 +4,8 @@ Sent over SSH and run by the host's own Python as root: it changes nothing, and 
 the standard library. argv[1] is what to look at (cluster.observed.look_at makes it). Where what
 decides does not answer, all is {"complaint": why}: a unit that nobody told of looks like one that
 is down.
+
+Over 300 lines: it travels to the machine as one file.
 """
 
 from __future__ import annotations

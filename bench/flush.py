@@ -44,7 +44,7 @@ def main() -> int:
                         f"--replication-factor 3 --config flush.messages={flush}")  # fmt: skip
         for _ in range(args.rounds):
             for name in TOPICS:
-                figures[name].append(_round(cluster, host, _topic(name), args.records))
+                figures[name].append(produce(cluster, host, _topic(name), args.records))
     finally:
         for name in TOPICS:
             _tool(cluster, host, f"kafka-topics.sh --delete --if-exists --topic {_topic(name)}")
@@ -60,9 +60,9 @@ def _topic(name: str) -> str:
     return f"standfast.bench.{name.replace(' ', '-')}"
 
 
-def _round(cluster: Cluster, host: str, topic: str, records: int) -> tuple[float, float, float]:
+def produce(cluster: Cluster, host: str, topic: str, records: int) -> tuple[float, float, float]:
     """Records a second, average and 99th percentile of the acknowledgement in ms."""
-    identity = '--producer.config "$KAFKA_CLIENT" ' if cluster.security else ""
+    identity = '--producer.config "$KAFKA_CLIENT" ' if cluster.tls else ""
     out = _tool(
         cluster,
         host,
@@ -83,7 +83,7 @@ def _round(cluster: Cluster, host: str, topic: str, records: int) -> tuple[float
 def _tool(
     cluster: Cluster, host: str, command: str, bootstrap: bool = True, seconds: int = 60
 ) -> str:
-    identity = ' --command-config "$KAFKA_CLIENT"' if cluster.security else ""
+    identity = ' --command-config "$KAFKA_CLIENT"' if cluster.tls else ""
     server = f" --bootstrap-server {cluster.bootstrap}{identity}" if bootstrap else ""
     try:
         return connect.run(cluster, host, tool(command + server), seconds)

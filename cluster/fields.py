@@ -9,7 +9,10 @@ from __future__ import annotations
 import errno
 import ipaddress
 import re
+import subprocess
+import threading
 from collections.abc import Callable, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Annotated
 from urllib.parse import urlsplit
@@ -29,6 +32,9 @@ from cluster.sizes import parse_heap, parse_size
 
 LEAST_BARE = 10**6  # a size in bytes, without a unit: who writes 20 means another
 MOST = 2**18  # bytes; an inventory of a thousand topics has 100 KB
+ANSWER = 120.0  # seconds for a command that prints a secret: it may ask the operator
+ROOT = Path(__file__).resolve().parents[1]
+_asking = threading.Lock()
 
 
 def read(path: Path, most: int = MOST) -> str:
@@ -44,13 +50,37 @@ def read(path: Path, most: int = MOST) -> str:
     return data.decode("utf-8")
 
 
-def password(path: Path, key: str, user: str) -> str:
-    """The password of `user` in a file that the inventory names under `key`. Raises OSError, with a
-    sentence, where it is missing, or holds something else than one line.
+def secret(command: tuple[str, ...], key: str, what: str) -> str:
+    """What a command prints that the inventory names under `key`; `what` names it for an error.
+
+    The command runs once in a process, however many threads ask. Raises OSError.
+    """
+    with _asking:
+        return printed(command, key, what)
+
+
+@cache
+def printed(command: tuple[str, ...], key: str, what: str) -> str:
+    """As secret, for one thread."""
+    place = f"{key}: {command[0]}"
+    try:
+        done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, timeout=ANSWER)
+    except (OSError, UnicodeDecodeError, subprocess.TimeoutExpired) as error:
+        raise OSError(f"{place} cannot be run ({error})") from None
+    if done.returncode or not done.stdout.strip():
+        raise OSError(f"{place} ended with {done.returncode}, and printed no {what}")
+    return done.stdout.strip()
+
+
+def password(path: Path, key: str, user: str, decrypt: tuple[str, ...] = ()) -> str:
+    """The password of `user` in a file that the inventory names under `key`. The command `decrypt`
+    gets the file as its last argument, and prints it. Raises OSError, with a sentence, where it is
+    missing, or holds something else than one line.
     """
     place = f"{key}: {path}"
+    text = secret((*decrypt, str(path)), place, "password") if decrypt else ""
     try:
-        text = read(path).strip()
+        text = text or read(path).strip()
     except UnicodeDecodeError:
         raise OSError(f"{place} must be UTF-8 text") from None
     except OSError as error:
@@ -62,6 +92,11 @@ def password(path: Path, key: str, user: str) -> str:
     if not text.isprintable():
         raise OSError(f"{place} must hold the password alone, on one line")
     return text
+
+
+def open_to_others(path: Path) -> bool:
+    """Whether the modes of a file and its folder let others than the owner read it."""
+    return path.exists() and all(of.stat().st_mode & 0o055 for of in (path, path.parent))
 
 
 def _matching(pattern: str, what: str) -> Callable[[str], str]:

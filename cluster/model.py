@@ -1,9 +1,13 @@
-"""A cluster as the inventory describes it, after every check: what all the rest works with."""
+"""A cluster as the inventory describes it, after every check: what all the rest works with.
+
+Over 300 lines: it is the one list of all that an inventory may say.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import IntEnum
 from pathlib import Path
 from typing import Annotated, ClassVar, Literal, TypeVar, get_args
 
@@ -150,7 +154,9 @@ class SqliteSink:
 
 @dataclass(frozen=True)
 class PostgresqlSink:
-    """A PostgreSQL that somebody runs; the password lies in a file on the controller."""
+    """A PostgreSQL that somebody runs; the password lies in a file on the controller. `decrypt` is
+    the command that prints what the file holds, () where it is not encrypted.
+    """
 
     name: str
     host: fields.Servers
@@ -159,6 +165,7 @@ class PostgresqlSink:
     password_file: Annotated[fields.File, Field(description="the path of a file with the password")]
     port: fields.AnyPort = 5432
     kind: Literal["postgresql"] = "postgresql"
+    decrypt: fields.Words = ()
     on_each_host: ClassVar[bool] = False
 
     def logins(self) -> list[tuple[str, ...]]:
@@ -171,7 +178,7 @@ class PostgresqlSink:
         something else than one line.
         """
         place = f"sinks.{self.name}.password_file"
-        return fields.password(self.password_file, place, self.user)
+        return fields.password(self.password_file, place, self.user, self.decrypt)
 
 
 @dataclass(frozen=True)
@@ -209,7 +216,8 @@ class Application:
     """A program of the user's own, on a machine that is none of the cluster's. It `reads` its
     topics as `group`, by default one of its own name. `transactional` is what its transactional ids
     begin with, "" where it has none. `quota`, as a script's, changes what each broker gives it at
-    most (cluster/security/quotas.py). With a `password_file` it shows a password, no certificate.
+    most (cluster/security/quotas.py). With a `password_file` it shows a password, no certificate;
+    `decrypt` is as a sink's.
     """
 
     name: str
@@ -219,6 +227,7 @@ class Application:
     transactional: fields.KafkaName = ""
     quota: fields.Quota = field(default_factory=fields.Quota)
     password_file: fields.File | None = None
+    decrypt: fields.Words = ()
 
 
 @dataclass(frozen=True)
@@ -236,7 +245,8 @@ class Security:
     """Every connection is TLS, and certificates say who is who. `authority` is the folder, on the
     controller, of the authorities that sign them; `passphrase` the command that prints what their
     keys are encrypted with, () where it lies in a file beside them. `revoked` are the names in
-    certificates of applications that may do nothing any more.
+    certificates of applications that may do nothing any more. `sign` is the command that signs for
+    an authority whose key is not in the folder.
     """
 
     authority: Annotated[
@@ -244,6 +254,35 @@ class Security:
     ]
     passphrase: fields.Words = ()
     revoked: fields.Words = ()
+    sign: fields.Words = ()
+
+
+class Stage(IntEnum):
+    """How far a cluster is between plaintext and TLS. The machines of two neighbouring stages
+    understand each other. cluster/securing/ says what each stage changes.
+    """
+
+    PLAINTEXT = 0
+    IDENTITIES = 1
+    VOTERS_ACCEPT = 2
+    BROKERS_ACCEPT = 3
+    OWN_CLIENTS = 4
+    VOTERS_CLOSED = 5
+    APPLICATIONS = 6
+    BROKERS_CLOSED = 7
+    SECURE = 8
+
+
+@dataclass(frozen=True)
+class Securing:
+    """Where `fab secure` has brought a cluster. `plain` and `tls` are Kafka's two ports. `back`
+    says that the cluster came to this stage from the one above it.
+    """
+
+    stage: Stage
+    plain: int
+    tls: int
+    back: bool = False
 
 
 Node = Host | Witness
@@ -260,9 +299,10 @@ class Cluster:
     """Everything that an inventory says. `path` is absolute; `risks` maps a path in the inventory
     (`kafka.settings.log.flush.interval.messages`) to the reason why its risk was accepted.
 
-    Two are no inventory's. `without`: the machines that are down for days, as an operator says.
+    Three are no inventory's. `without`: the machines that are down for days, as an operator says.
     Nobody asks them anything, and no file depends on it. `leaving`: the addresses of voters that
-    `fab move-voter` is about to stop; the others' firewalls let them in until then.
+    `fab move-voter` is about to stop; the others' firewalls let them in until then. `securing`:
+    where `fab secure` stands; `ports.kafka` then is the port that Standfast's own clients use.
     """
 
     path: Path
@@ -288,6 +328,19 @@ class Cluster:
     without: frozenset[str] = frozenset()
     security: Security | None = None
     leaving: tuple[str, ...] = ()
+    securing: Securing | None = None
+
+    @property
+    def stage(self) -> Stage:
+        """How far it is between plaintext and TLS."""
+        if self.securing:
+            return self.securing.stage
+        return Stage.SECURE if self.security else Stage.PLAINTEXT
+
+    @property
+    def tls(self) -> bool:
+        """Whether Standfast's own clients speak TLS."""
+        return self.stage >= Stage.OWN_CLIENTS
 
     @property
     def is_lab(self) -> bool:
@@ -345,16 +398,34 @@ class Cluster:
         return {name: own.password_file for name, own in every if own.password_file}
 
     @property
+    def plain_passwords(self) -> list[Path]:
+        """The files on the controller that hold a password, and are not encrypted."""
+        sinks = [sink for sink in self.sinks.values() if isinstance(sink, PostgresqlSink)]
+        every: list[PostgresqlSink | Application] = [*sinks, *self.applications.values()]
+        return [own.password_file for own in every if own.password_file and not own.decrypt]
+
+    @property
+    def listeners(self) -> dict[str, int]:
+        """The brokers' ports, by Kafka's name for the protocol that is spoken there."""
+        found, move = {}, self.securing
+        if self.stage < Stage.BROKERS_CLOSED:
+            found["PLAINTEXT"] = move.plain if move else self.ports.kafka
+        if self.stage >= Stage.BROKERS_ACCEPT:
+            found["SSL"] = move.tls if move else self.ports.kafka
+            found |= {"SASL_SSL": self.ports.kafka_passwords} if self.password_files else {}
+        return found
+
+    @property
     def kafka_ports(self) -> tuple[int, ...]:
         """Where the brokers listen."""
-        also = (self.ports.kafka_passwords,) if self.password_files else ()
-        return (self.ports.kafka, *also)
+        return tuple(self.listeners.values())
 
     def passwords(self) -> dict[str, str]:
         """The passwords themselves. Raises OSError, with a sentence, where one cannot be read."""
         return {
-            name: fields.password(file, f"applications.{name}.password_file", name)
-            for name, file in self.password_files.items()
+            name: fields.password(file, f"applications.{name}.password_file", name, own.decrypt)
+            for name, own in self.applications.items()
+            if (file := own.password_file)
         }
 
     @property

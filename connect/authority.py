@@ -4,76 +4,87 @@
            cluster.key       and cluster.crt, applications.key, applications.crt
            operator/         the identity of whoever works here
            feed/             and that of an application (`fab identity`)
+           next/             the authorities that take over (`fab authority`)
 
-All of it is made on first use. Who has the folder can become anybody in the cluster.
+All of it is made on first use, unless a company's certificates lie there.
+Who has the folder can become anybody in the cluster.
 """
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import secrets
 import shutil
 import subprocess
 import tempfile
-import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
-from functools import cache
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import cast
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
+from cryptography.hazmat.primitives import serialization
 
-from cluster.model import Cluster
-from cluster.renewal import commands
-from cluster.renewal.certificates import LEFT, LIFE, authorities, beside, wrong
+from cluster import fields
+from cluster.model import Cluster, Security
+from cluster.renewal import certificates, commands
+from cluster.renewal.certificates import (
+    AUTHORITIES,
+    LIFE,
+    NEXT,
+    PEM,
+    beside,
+    ended,
+    foreign,
+    wrong,
+)
 from cluster.security import identities
-from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
+from cluster.security.identities import CLUSTER, OWN, Identity
+from cluster.settings.values import FEED
+from connect import signing
 from connect.inventory import ROOT
 
-LASTS = timedelta(days=3650)  # an authority's own certificate
-EARLIER = timedelta(days=1)  # a machine's clock may be behind this one's
 PASSPHRASE = "passphrase"
-ANSWER = 120.0  # seconds for the command that prints it
-_asking = threading.Lock()
 
 
 @dataclass(frozen=True)
 class Authority:
-    """`certificates` are those of the authorities, as PEM by name; `command` prints the passphrase
-    of their keys, () where it lies in the folder.
+    """`security` is the inventory's entry. `certificates` are those of the authorities, as
+    cluster.renewal.certificates.authorities has them. `trial` is the folder of authorities that are
+    tried, and sign for nobody yet.
     """
 
-    folder: Path
+    security: Security
     certificates: Mapping[str, str]
-    command: tuple[str, ...] = ()
+    trial: Path | None = None
+
+    @property
+    def folder(self) -> Path:
+        """Where all of it lies."""
+        return self.security.authority
 
     def signed(self, identity: Identity, request: str) -> str:
         """The certificate for whoever made a request, as PEM. Of the request only the public key
         counts: who it is for, the inventory says. Raises OSError.
         """
-        try:
-            asked = x509.load_pem_x509_csr(request.encode())
-            whole = asked.is_signature_valid
-        except ValueError as error:
-            raise OSError(f"{identity.name}: no request for a certificate ({error})") from None
-        key = asked.public_key()
-        if not whole or not isinstance(key, ec.EllipticCurvePublicKey):
-            raise OSError(f"{identity.name}: a request that no key of this kind signed")
-        return self._signed(identity, key)
+        name, key = identity.authority, signing.public_key(identity, request)
+        place = (self.trial or certificates.signing(self.folder, name)) / f"{name}.key"
+        if place.exists() or not self.security.sign:
+            signs = self._key(place, self.certificates[name])
+            return signing.certificate(identity, key, LIFE, self.certificates[name], signs)
+        made = self._signed_elsewhere(identity, request, place.with_suffix(".crt"))
+        files = {OWN: made, **beside(identity, self.certificates)}
+        why = wrong(identity, files, self.certificates, datetime.now(UTC))
+        if why := why or signing.unfit(identity, key, made, LIFE):
+            raise OSError(f"security.sign: the certificate for {identity.name} {why}")
+        return made
 
     def files(self, identity: Identity) -> dict[str, str]:
         """A whole identity, its key made here: for who works here, and for an application's machine
         that is none of the cluster's. Raises OSError.
         """
-        key = ec.generate_private_key(ec.SECP256R1())
-        own = _pem(key, serialization.NoEncryption()) + self._signed(identity, key.public_key())
-        return {OWN: own, **beside(identity, self.certificates)}
+        key, request = signing.request(identity)
+        return {**beside(identity, self.certificates), OWN: key + self.signed(identity, request)}
 
     def give(self, wanted: Sequence[Identity], run: Callable[[str], str]) -> None:
         """Make identities anew on a machine: that makes the keys, and here they are signed. `run`
@@ -99,52 +110,85 @@ class Authority:
             try:
                 write(folder, self.files(identity))
             except OSError:  # who may not sign here works on with what is still valid
-                if wrong(identity, there, self.certificates, now - LEFT):
+                if OWN not in there or foreign(there, self.certificates) or ended({"": there}, now):
                     raise
         return folder
 
-    def _signed(self, identity: Identity, key: ec.EllipticCurvePublicKey) -> str:
-        name, now = identity.authority, datetime.now(UTC)
-        issuer = x509.load_pem_x509_certificate(self.certificates[name].encode())
-        # A broker and a voter are clients of the others as well.
-        usages = [Usage.SERVER_AUTH] if identity.address else []
-        made = (
-            _begun(_name(identity.cluster, identity.common, name), issuer.subject, key, now + LIFE)
-            .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-            .add_extension(x509.ExtendedKeyUsage([*usages, Usage.CLIENT_AUTH]), critical=False)
-            .add_extension(
-                x509.AuthorityKeyIdentifier.from_issuer_public_key(
-                    cast(ec.EllipticCurvePublicKey, issuer.public_key())
-                ),
-                critical=False,
-            )
-        )
-        if identity.address:
-            address = x509.IPAddress(ipaddress.ip_address(identity.address))
-            made = made.add_extension(x509.SubjectAlternativeName([address]), critical=False)
-        return _text(made.sign(self._key(name), hashes.SHA256()))
-
-    def _key(self, name: str) -> ec.EllipticCurvePrivateKey:
-        place = self.folder / f"{name}.key"
-        phrase = _said(self.command) if self.command else _read(self.folder / PASSPHRASE).strip()
+    def _signed_elsewhere(self, identity: Identity, request: str, issuer: Path) -> str:
+        """The first certificate that the inventory's command prints for a request, or ""."""
+        command = self.security.sign
+        told = {
+            "STANDFAST_AUTHORITY": identity.authority,
+            "STANDFAST_ISSUER": str(issuer),
+            "STANDFAST_SUBJECT": identity.subject,
+            "STANDFAST_ADDRESS": identity.address,
+            "STANDFAST_DAYS": str(LIFE.days),
+        }
         try:
-            key = serialization.load_pem_private_key(_read(place).encode(), phrase.encode())
-        except ValueError as error:
-            by = f"what {self.command[0]} prints" if self.command else f"{PASSPHRASE} beside it"
+            done = subprocess.run(
+                command, cwd=ROOT, env={**os.environ, **told}, input=request,
+                stdout=subprocess.PIPE, text=True, errors="replace", timeout=fields.ANSWER,
+            )  # fmt: skip
+        except (OSError, subprocess.TimeoutExpired) as error:
+            raise OSError(f"security.sign: {command[0]} cannot be run ({error})") from None
+        if done.returncode:
+            raise OSError(f"security.sign: {command[0]} ended with {done.returncode}")
+        return next(iter(PEM.findall(f"{done.stdout}\n")), "")
+
+    def _key(self, place: Path, certificate: str) -> object:
+        pem, command = _read(place), self.security.passphrase
+        try:
+            key = serialization.load_pem_private_key(pem.encode(), _phrase(self.security).encode())
+        except (TypeError, ValueError) as error:  # TypeError: it is not encrypted
+            by = f"what {command[0]} prints" if command else f"{PASSPHRASE} beside it"
             raise OSError(f"{place} cannot be read with {by}: {error}") from None
-        return cast(ec.EllipticCurvePrivateKey, key)
+        if key.public_key() != x509.load_pem_x509_certificate(certificate.encode()).public_key():
+            raise OSError(f"{place} is not the key of the first certificate in {place.stem}.crt")
+        return key
 
 
 def of(cluster: Cluster) -> Authority:
     """The authorities of a cluster with `security`, made where there are none. Raises OSError."""
     assert cluster.security
-    folder, command = cluster.security.authority, cluster.security.passphrase
-    if not (folder / f"{CLUSTER}.crt").exists():
-        _make(folder, cluster.name, command)
+    folder = cluster.security.authority
+    _provide(cluster.security, folder, cluster.name)
     try:
-        return Authority(folder, authorities(folder), command)
+        return Authority(cluster.security, certificates.authorities(folder))
     except OSError as error:
         raise OSError(f"{error.filename} cannot be read ({error.strerror})") from None
+
+
+def successors(cluster: Cluster) -> Path:
+    """The folder of the authorities that are to take over, made where there is none. Nobody
+    believes them yet. Raises OSError, also where they or the old ones cannot sign.
+    """
+    assert cluster.security
+    folder = cluster.security.authority / NEXT
+    _provide(cluster.security, folder, cluster.name)
+    if not (folder / "believed").exists():
+        paths = [of / f"{name}.crt" for of in (folder.parent, folder) for name in AUTHORITIES]
+        names = {x509.load_pem_x509_certificate(_read(path).encode()).subject for path in paths}
+        if len(names) < len(paths):
+            raise OSError(f"{folder}: each authority needs a subject that no other has, old or new")
+        server = identities.of_machine(cluster, next(iter(cluster.hosts.values())))
+        for place in (folder.parent, folder):
+            tried = Authority(cluster.security, certificates.authorities(place), place)
+            for one in (*server, identities.application(cluster, FEED)):
+                tried.files(one)
+    return folder
+
+
+def retire(folder: Path) -> None:
+    """Put the successors in the old authorities' place, whose keys are gone then. The successors'
+    own folder signs until the last moment, so a second run ends what one began. Raises OSError.
+    """
+    for name in (f"{one}.{kind}" for one in AUTHORITIES for kind in ("key", "crt")):
+        if (folder / NEXT / name).exists():
+            write(folder, {name: _read(folder / NEXT / name)})
+        else:
+            (folder / name).unlink(missing_ok=True)
+    with tempfile.TemporaryDirectory(dir=folder) as gone:
+        (folder / NEXT).rename(Path(gone, NEXT))
 
 
 def operator(cluster: Cluster) -> Path:
@@ -160,24 +204,35 @@ def write(folder: Path, files: Mapping[str, str]) -> None:
         (folder / f".{name}").replace(folder / name)
 
 
-def _make(folder: Path, cluster: str, command: tuple[str, ...]) -> None:
+def _provide(security: Security, folder: Path, cluster: str) -> None:
+    """See that a folder has two authorities. Raises OSError."""
+    if not (folder / f"{CLUSTER}.crt").exists() and not security.sign:
+        _make(security, folder, cluster)
+    keys = []
+    for path in (folder / f"{name}.crt" for name in AUTHORITIES):
+        try:
+            keys.append(x509.load_pem_x509_certificate(_read(path).encode()).public_key())
+        except ValueError:
+            raise OSError(f"{path} must hold the authority's certificate as PEM") from None
+    if keys[0] == keys[1]:
+        raise OSError(f"{folder} must hold two authorities: ZooKeeper lets in whom {CLUSTER} signs")
+
+
+def _make(security: Security, folder: Path, cluster: str) -> None:
     """The authorities' keys, all of them or none: another command may begin with it as well."""
-    phrase = _said(command) if command else secrets.token_urlsafe(32)
+    first = folder == security.authority
+    own = first and not security.passphrase
+    phrase = secrets.token_urlsafe(32) if own else _phrase(security)
     folder.parent.mkdir(parents=True, exist_ok=True)
     new = Path(tempfile.mkdtemp(prefix=f".{folder.name}-", dir=folder.parent))  # mode 0700
-    if not command:
+    if own:
         _write(new / PASSPHRASE, f"{phrase}\n")
-    for name in (CLUSTER, APPLICATIONS):
-        key = ec.generate_private_key(ec.SECP256R1())
-        own = x509.Name([*_name(cluster, f"{name} authority")])
-        made = (
-            _begun(own, own, key.public_key(), datetime.now(UTC) + LASTS)
-            .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-            .add_extension(_SIGNS, critical=True)
-        )
-        _write(new / f"{name}.crt", _text(made.sign(key, hashes.SHA256())))
-        encrypted = serialization.BestAvailableEncryption(phrase.encode())
-        _write(new / f"{name}.key", _pem(key, encrypted))
+    # ZooKeeper keeps one authority of a name: a successor needs another.
+    since = "" if first else f" {datetime.now(UTC):%Y-%m-%d} {secrets.token_hex(2)}"
+    for name in AUTHORITIES:
+        made = signing.authority(identities.subject(cluster, f"{name} authority{since}"), phrase)
+        for kind, text in zip(("key", "crt"), made, strict=True):
+            _write(new / f"{name}.{kind}", text)
     try:
         new.rename(folder)
     except OSError:
@@ -186,62 +241,10 @@ def _make(folder: Path, cluster: str, command: tuple[str, ...]) -> None:
             raise
 
 
-_SIGNS = x509.KeyUsage(
-    digital_signature=False, content_commitment=False, key_encipherment=False,
-    data_encipherment=False, key_agreement=False, key_cert_sign=True, crl_sign=True,
-    encipher_only=False, decipher_only=False,
-)  # fmt: skip
-
-
-def _begun(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, until: datetime
-) -> x509.CertificateBuilder:
-    return (
-        x509.CertificateBuilder()
-        .subject_name(subject)
-        .issuer_name(issuer)
-        .public_key(key)
-        .serial_number(x509.random_serial_number())
-        .not_valid_before(datetime.now(UTC) - EARLIER)
-        .not_valid_after(until)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
-    )
-
-
-def _name(cluster: str, common: str, authority: str = CLUSTER) -> x509.Name:
-    """The subject that identities.subject writes: the least specific part comes first in it."""
-    return x509.Name.from_rfc4514_string(identities.subject(cluster, common, authority))
-
-
-def _pem(key: ec.EllipticCurvePrivateKey, how: serialization.KeySerializationEncryption) -> str:
-    """PKCS#8: Java reads nothing else."""
-    form = serialization.PrivateFormat.PKCS8
-    return key.private_bytes(serialization.Encoding.PEM, form, how).decode()
-
-
-def _text(certificate: x509.Certificate) -> str:
-    return certificate.public_bytes(serialization.Encoding.PEM).decode()
-
-
-def _said(command: tuple[str, ...]) -> str:
-    """What the inventory's command prints, the passphrase alone; it is run once: it may ask the
-    operator, and a deploy signs for all machines at the same time.
-    """
-    with _asking:
-        return printed(command)
-
-
-@cache
-def printed(command: tuple[str, ...]) -> str:
-    """As _said."""
-    what = f"security.passphrase: {command[0]}"
-    try:
-        done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, timeout=ANSWER)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise OSError(f"{what} cannot be run ({error})") from None
-    if done.returncode or not done.stdout.strip():
-        raise OSError(f"{what} ended with {done.returncode}, and printed no passphrase")
-    return done.stdout.strip()
+def _phrase(security: Security) -> str:
+    if security.passphrase:
+        return fields.secret(security.passphrase, "security.passphrase", PASSPHRASE)
+    return _read(security.authority / PASSPHRASE).strip()
 
 
 def _read(path: Path) -> str:
@@ -255,3 +258,5 @@ def _write(path: Path, text: str) -> None:
     path.unlink(missing_ok=True)
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
         file.write(text)
+        file.flush()
+        os.fsync(file.fileno())

@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import sys
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import cache
 from pathlib import Path
 from typing import NoReturn
 
 from cluster.inventory.load import InventoryError, load
-from cluster.model import Cluster
+from cluster.model import Cluster, Securing
 from cluster.problems import did_you_mean
+from cluster.securing import stages
 from cluster.voters import between
 from lab.machine import LabError, enter
-from standfast import clients
+from standfast import clients, textfile
 
 ROOT = Path(__file__).resolve().parents[1]
 WITHOUT = "WITHOUT"  # names the machines that are down for days: of make, and of fab's --without
 # Set for the deploys of `fab move-voter`: who votes between two of its steps.
 VOTERS = "STANDFAST_VOTERS"
+SECURING = "STANDFAST_SECURING"  # is set for the deploys of `fab secure`
+NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` last deployed
 
 
 def die(message: str, code: int = 1) -> NoReturn:
@@ -48,8 +52,39 @@ def cluster() -> Cluster:
         die(f"without {name}: no such machine{hint}", code=2)
     if not found.nodes.keys() - away:
         die("without all machines nothing is left", code=2)
-    found = replace(found, without=away)
+    found = at_its_stage(replace(found, without=away))
     return between.read(found, os.environ[VOTERS]) if moving() else found
+
+
+def at_its_stage(of: Cluster) -> Cluster:
+    """An inventory's cluster as it is while `fab secure` moves it: every command acts on that."""
+    if not of.security or not (path := of.security.authority / NOTE).exists():
+        return of
+    try:
+        return stages.at(of, stages.read(json.loads(path.read_text("utf-8"))))
+    except (OSError, KeyError, TypeError, ValueError) as error:
+        die(f"{path} cannot be read ({error}): remove it; fab secure --dry asks the machines")
+
+
+def note(of: Cluster, move: Securing | None) -> None:
+    """Note the stage of an inventory's cluster, None for no move. Raises OSError."""
+    assert of.security
+    if move:
+        textfile.write(of.security.authority / NOTE, json.dumps(asdict(move)))
+    else:
+        (of.security.authority / NOTE).unlink(missing_ok=True)
+
+
+def become_operator(of: Cluster) -> None:
+    """Ask the servers as the operator from now on, in this process and in those that it starts.
+    Raises OSError.
+    """
+    os.environ[clients.IDENTITY] = ""
+    if of.security:
+        from connect import authority  # which needs this module
+
+        own = authority.operator(of)
+        os.environ[clients.IDENTITY] = str(own) if of.tls else ""
 
 
 def moving() -> bool:
@@ -66,16 +101,12 @@ def begin(doing: str, file: object = None) -> Cluster:
     shown = os.path.relpath(found.path)
     names = " ".join(name for name in found.machines if name not in found.without)
     away = f", without {' '.join(sorted(found.without))}" if found.without else ""
+    away += f", at {stages.named(found.stage)}" if found.securing else ""
     print(f"standfast: {doing} {found.name} ({shown}): {names}{away}", file=sys.stderr, flush=True)
-    # Whatever asks the servers from here on is the operator, in this process or one that it starts.
-    os.environ[clients.IDENTITY] = ""
-    if found.security:
-        from connect import authority  # most clusters need no cryptography
-
-        try:
-            os.environ[clients.IDENTITY] = str(authority.operator(found))
-        except OSError as error:
-            die(f"{shown}: security.authority: {error}")
+    try:
+        become_operator(found)
+    except OSError as error:
+        die(f"{shown}: security.authority: {error}")
     if found.lab:
         try:
             enter(found.lab)

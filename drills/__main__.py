@@ -2,7 +2,8 @@
 
     python -m drills --seed 7 --faults 200
 
-Leaves its evidence in build/drills/. Ends with 0 only where the verdict is good.
+Leaves its evidence in build/drills/. Ends with 0 only where the verdict is good; with 3 where it is
+good and a pause missed its target.
 """
 
 from __future__ import annotations

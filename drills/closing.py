@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 
 from rich.console import Group, RenderableType
@@ -41,6 +42,11 @@ def closing_table(result: Result, verified: bool) -> Table:
     return table
 
 
+def missed(result: Result) -> list[str]:
+    """The rungs whose pause was longer than its target."""
+    return [f.name for f in result.faults if f.acknowledged.worst > TARGETS.get(f.name, math.inf)]
+
+
 def ladder_table(result: Result) -> Table:
     """What each rung cost, in seconds: of acknowledgements, in the partition that waited longest,
     with its target; and of the sink that stood still the longest.
@@ -53,10 +59,9 @@ def ladder_table(result: Result) -> Table:
     for fault in result.faults:
         paused, target = fault.acknowledged.worst, TARGETS.get(fault.name)
         late = max((pause.worst for pause in fault.stored.values()), default=0.0)
-        missed = target is not None and paused > target
         table.add_row(
             fault.name,
-            Text(f"{paused:.1f}", "yellow" if missed else ""),
+            Text(f"{paused:.1f}", "yellow" if fault.name in missed(result) else ""),
             "" if target is None else f"{target:g}",
             f"{late:.1f}",
         )
@@ -73,7 +78,8 @@ def try_next(cluster: Cluster) -> RenderableType:
     given = "" if shown == "inventory/lab.yml" else f"INVENTORY={shown} "
     host = next(iter(cluster.hosts))
     # The host's login shell knows $KAFKA, the one that this is typed into does not.
-    topics = "'kafka-topics.sh --bootstrap-server \\$KAFKA --describe --topic trades'"
+    who = " --command-config \\$KAFKA_CLIENT" if cluster.tls else ""
+    topics = f"'kafka-topics.sh --bootstrap-server \\$KAFKA{who} --describe --topic trades'"
     commands = {
         "every topic's leaders and in-sync replicas, asked on a host": (
             f'{given}.venv/bin/python -m lab ssh {host} "bash -lc {topics}"'

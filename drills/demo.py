@@ -1,6 +1,7 @@
 """The demo: a lab from nothing, a stream, and everything in turn killed under it.
 
 Ends with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
+Ends with 3 where all of that holds and a pause was longer than its target.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from pathlib import Path
 import connect
 from cluster.model import Cluster
 from drills import deploys, fab, hosts, power
-from drills.closing import closing_table, ladder_table, try_next
+from drills.closing import closing_table, ladder_table, missed, try_next
+from drills.judge.ladder import SLOW
 from drills.outside import outside
 from drills.result import Result
 from drills.screen import Screen
@@ -134,9 +136,11 @@ class Demo:
         self.screen.console.print(ladder_table(result))
         for problem in result.problems():
             self.screen.say(problem, "bold red")
+        if slow := missed(result):
+            self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
         # A command is not broken: it can be copied from a narrow terminal too.
         self.screen.console.print(try_next(self.cluster), soft_wrap=True)
-        return 0 if result.good and verified else 1
+        return 1 if not (result.good and verified) else SLOW if slow else 0
 
     def story(self) -> Result:
         """The stream from its first record to the judgement."""

@@ -117,3 +117,9 @@ def stored_times(
     for partition, at in json.loads(connect.run(cluster, host, tool(inner), ASKED)):
         times.setdefault(partition, []).append(at)
     return times
+
+
+def archived(cluster: Cluster) -> bool:
+    """Whether no machine makes a class-data archive: that takes time from what is measured."""
+    look = "systemctl list-units --no-legend --state=activating '*-classes.service'"
+    return not any(connect.each(cluster.nodes, lambda n: connect.run(cluster, n, look)).values())

@@ -59,7 +59,7 @@ class Run:
         self.struck = 0
 
     def go(self, plan: list[Batch], seconds: float | None = None) -> int:
-        """All of it; returns the exit code: 0 good, 1 not, 130 interrupted."""
+        """All of it; returns the exit code: 0 good, 1 not, 3 good but slow, 130 interrupted."""
         self._say(f"evidence: {self.folder}")
         interrupted = False
         self.planned = plan
@@ -77,7 +77,10 @@ class Run:
         except KeyboardInterrupt:
             self._say("interrupted again: nothing more is done, and the lab may not be whole")
             return 130
-        return 130 if interrupted else 0 if good else 1
+        if interrupted or not good:
+            return 130 if interrupted else 1
+        figures = ladder.figures(self.it.entries, list(self.stream.collectors))
+        return 0 if all(one.reached for one in figures) else ladder.SLOW
 
     # --- its parts ---
 

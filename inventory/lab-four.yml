@@ -28,7 +28,7 @@ topics:
 sinks:
   local: {kind: sqlite}
 
-feed: {settings: {linger.ms: 50}}
+feed: {settings: {linger.ms: 200}}
 
 consumers:
   collector: {topics: [trades], sink: local, dead_letter: trades.dead-letter}

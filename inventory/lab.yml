@@ -6,6 +6,7 @@ hardened: kafka2  # as awkward as a company's machine may be: lab/hardened.py
 
 ssh: {user: ops, config: build/lab/ssh_config, known_hosts: build/lab/known_hosts}
 security: {authority: build/lab/authority}
+firewall: {controllers: [198.18.0.1], clients: [198.18.0.2], ssh_ports: [22, 2222]}
 
 promise: {retention_days: 7, outage_days: 7, bytes_per_day: 50MB, disk: 4GB}
 
@@ -41,7 +42,7 @@ sinks:
     password_file: build/lab/postgresql.password
 
 # Two cores and one disk serve all six machines: longer batches leave the brokers time to restart.
-feed: {settings: {linger.ms: 50}}
+feed: {settings: {linger.ms: 200}}
 
 consumers:
   collector: {topics: [trades], sink: local, dead_letter: trades.dead-letter}

@@ -66,12 +66,13 @@ ports:
 
 # Who may reach the machines: networks, or addresses. With this section each of them lets in what is named
 # here, and nothing else (docs/security.md, "Firewall"). The machines reach each other in any case.
-# firewall:
-#   controllers: [10.0.9.0/24]      # SSH, Kafka and ZooKeeper. Where `make` and `fab` run; a jump host, if there is one
-#   clients: [10.0.1.0/24]          # Kafka
-#   ssh_ports: [22, 2222]           # where sshd listens; by default ssh.port, or 22
-#   also:                           # what else listens there, by port (UDP: 161/udp), and who may reach it
-#     9100: [10.0.8.5]
+# A deploy that would lock this controller out is refused.
+firewall:
+  controllers: [10.0.9.0/24]      # SSH, Kafka and ZooKeeper. Where `make` and `fab` run; a jump host, if there is one
+  clients: [10.0.1.0/24]          # Kafka
+  # ssh_ports: [22, 2222]         # where sshd listens; by default ssh.port, or 22
+  # also:                         # what else listens there, by port (UDP: 161/udp), and who may reach it
+  #   9100: [10.0.8.5]
 
 # The two servers. docs/settings.md lists what Standfast sets, and why. `settings` changes it or adds
 # to it, under Kafka's own names, written whole: a name that this version does not know is refused,
@@ -108,6 +109,7 @@ sinks:
     database: trades
     user: standfast
     password_file: inventory/secrets/warehouse.password
+    # decrypt: [sops, --decrypt]    # where that file is encrypted: it gets the path, and prints the password
 
 # Changes to the producer's settings (librdkafka's names): of `standfast feed`, and of the collectors
 # where they write dead letters.
@@ -161,11 +163,12 @@ alert:
 
 # Every connection is TLS, and a certificate says who is who; what no entry of this inventory allows is
 # denied (docs/security.md). `authority` is a folder on this controller, made at the first deploy: keep it
-# as a secret, and keep a copy. A cluster begins with it: one that runs without cannot be moved to it yet,
-# and needs `security` under accept_risk.
+# as a secret, and keep a copy. A cluster without it needs `security` under accept_risk; `fab secure` moves
+# such a one to TLS while it runs.
 security:
   authority: inventory/secrets/authority
   # passphrase: [age, --decrypt, -i, /root/age.key, inventory/secrets/authority.age]   # by default a file in it
+  # sign: [inventory/scripts/sign.sh]    # your company's authority signs: it reads a request, and prints the certificate
   # revoked: [feed]      # an application whose key was lost: its certificate counts no more. Names stay here
 
 # A value that could lose data is refused, unless it is named here with the reason. The reason then

@@ -6,6 +6,7 @@ These two are judged over the whole cluster, by the first of its hosts for all o
 from __future__ import annotations
 
 import json
+import os
 import sys
 import threading
 from functools import cache
@@ -14,12 +15,14 @@ from pyinfra import host, inventory, logger
 from pyinfra.api.exceptions import DeployError
 
 import roles
+from cluster.fields import open_to_others
 from cluster.files.render import FileSet
 from cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
 from cluster.plan import last_stand, occupied
 from cluster.plan.refused import refusals
 from cluster.plan.steps import Step, steps
 from connect import cluster, moving
+from connect.inventory import SECURING
 from roles import identity
 from roles.sets.facts import read
 from roles.topics.facts import differences
@@ -58,7 +61,7 @@ def refuse() -> None:
     found = [
         *last_stand.refusals(cluster(), _snapshot(machines)),
         *occupied.refusals(cluster(), sets, machines),
-        *refusals(cluster(), sets, machines, topics, moving()),
+        *refusals(cluster(), sets, machines, topics, moving(), SECURING in os.environ),
         *identity.refusals(machines),
     ]
     if found:
@@ -70,6 +73,8 @@ def report() -> None:
     """Say what runs on something else than will be staged, and why: the roll makes it live."""
     if not _is_first():
         return
+    for path in filter(open_to_others, cluster().plain_passwords):
+        logger.warning(f"other users of this machine can read a password: chmod 600 {path}")
     machines = _machines()
     due = steps(cluster(), _sets(machines), _snapshot(machines))
     stale = [step for step in due if step.kind != "apply" or step.changes]

@@ -11,9 +11,10 @@ import connect
 from cluster.model import Cluster
 
 
-def deploy(cluster: Cluster, only: str = "", voters: str = "") -> None:
+def deploy(cluster: Cluster, only: str = "", voters: str = "", quiet: bool = False) -> None:
     """Deploy on every machine, or on `only` one; with the `voters` of a step of `fab move-voter`
-    (cluster.voters.between). Raises OSError where it does not end well.
+    (cluster.voters.between). A `quiet` one prints only where it fails. Raises OSError where it does
+    not end well.
     """
     # It ends with this process: two deploys at once would be in each other's way.
     program = ["setpriv", "--pdeathsig", "TERM", str(Path(sys.executable).with_name("pyinfra"))]
@@ -22,6 +23,9 @@ def deploy(cluster: Cluster, only: str = "", voters: str = "") -> None:
     environment = {**os.environ, "INVENTORY": str(cluster.path)}
     if voters:
         environment[connect.VOTERS] = voters
-    done = subprocess.run(command, cwd=connect.ROOT, env=environment, stdin=subprocess.DEVNULL)
+    done = subprocess.run(
+        command, cwd=connect.ROOT, env=environment, stdin=subprocess.DEVNULL, capture_output=quiet
+    )
     if done.returncode:
+        sys.stderr.write((done.stderr or b"").decode(errors="replace"))
         raise OSError(f"the deploy ended with {done.returncode}: it says why above")

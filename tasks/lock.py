@@ -3,7 +3,8 @@ with it.
 
 No service of the cluster holds it: a roll may be what cures them. The session is told every few
 seconds that its holder still lives; a machine that hears nothing gives the lock free by itself, so
-the death of the controller, or of its network, leaves no lock behind.
+the death of the controller, or of its network, leaves no lock behind. Each machine's system log
+says who held it, what for, and with which revision.
 
 `python -m tasks.lock "a deploy"` holds it for another process, until its standard input ends.
 """
@@ -40,7 +41,10 @@ SCRIPT = f"""
 umask 022; mkdir -p {RUN}; exec 9>>{RUN}/roll.lock
 if ! flock -n 9; then echo "held $(cat {RUN}/roll.holder 2>/dev/null)"; exit 1; fi
 printf '%s\\n' "$1" > {RUN}/roll.holder; echo {LOCKED}
+say() {{ logger -t standfast -p authpriv.notice -- "$1" 2>/dev/null; }}
+say "begins: $1, as $SUDO_USER, revision $2"
 while read -r -t {SILENCE} _; do :; done
+exec 9>&-; say "ends: $1"
 """
 
 
@@ -51,6 +55,19 @@ class Held(Exception):
 def me() -> str:
     """Who is at work, for whoever else would be: user, machine, since when."""
     return f"{getpass.getuser()}@{platform.node()}, process {os.getpid()}, {time.strftime('%F %T')}"
+
+
+@cache
+def revision() -> str:
+    """This checkout's commit, with "-dirty" where files differ from it; "unknown" without git."""
+    command = ["git", "describe", "--always", "--dirty", "--abbrev=12"]
+    try:
+        done = subprocess.run(
+            command, cwd=connect.ROOT, capture_output=True, text=True, timeout=ANSWER
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return "unknown"
+    return done.stdout.strip() or "unknown"
 
 
 @cache
@@ -143,7 +160,9 @@ def _lock(cluster: Cluster, name: str, doing: str) -> Channel:
     channel = connect.session(cluster, name)
     channel.settimeout(ANSWER)
     holder = shlex.quote(f"{doing} by {me()}")
-    channel.exec_command(f"sudo -n bash -c {shlex.quote(SCRIPT)} lock {holder}")
+    channel.exec_command(
+        f"sudo -n bash -c {shlex.quote(SCRIPT)} lock {holder} {shlex.quote(revision())}"
+    )
     answer = b""
     while b"\n" not in answer:
         chunk = channel.recv(4096)

@@ -29,3 +29,4 @@ ROLLS = f"{STATE}/roll.jsonl"  # the journal of rolls
 ALERTS = f"{STATE}/alert/state.json"  # what the alert service knows
 LAST_STAND = f"{RUN}/guardian/last-stand.json"  # is there while one lasts
 NARROWED = f"{SETS}/ensemble"  # is there while ZooKeeper's ensemble is narrowed
+SECURING = "securing.toml"  # is among the files of "base" while `fab secure` moves the cluster

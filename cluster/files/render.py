@@ -1,8 +1,7 @@
 """Render every file that a host holds, as immutable sets under their fingerprint.
 
 The one way from the inventory to a host's files: the roles stage what this returns, the
-verification compares
-the hosts with it, and a plan shows the difference.
+verification compares the hosts with it, and a plan shows the difference.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from cluster.files import layout, readback
 from cluster.files.entrances import entrances
 from cluster.files.templating import environment
 from cluster.files.unitfile import quoted
-from cluster.model import Cluster, Collector, Firewall, Host, Machine, Script, Witness
+from cluster.model import Cluster, Collector, Firewall, Host, Machine, Script, Stage, Witness
 from cluster.security.grants import grants
 from cluster.security.quotas import quotas
 from cluster.settings import record_size
@@ -25,9 +24,7 @@ from cluster.settings import values as settings
 from cluster.settings.protocol import newest
 
 ROOT = Path(__file__).resolve().parents[2]
-KEPT = (
-    16  # hexadecimal digits of a fingerprint: enough to tell sets apart, short enough to read aloud
-)
+KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to read aloud
 
 
 @dataclass(frozen=True)
@@ -58,11 +55,9 @@ class Artifacts:
 class FileSet:
     """The files of one service on one host.
 
-    `service` names the folder in layout.SETS, `unit` its systemd unit (None where nothing
-    runs),
-    `user` whom the service runs as, `files` maps a name to its text, `links` maps a name to where
-    the system
-    looks for it, `secrets` names those that only that user may read, and that are never shown.
+    `service` names the folder in layout.SETS, `unit` its systemd unit (None where nothing runs),
+    `user` whom the service runs as. `files` maps a name to its text, `links` to where the system
+    looks for it. `secrets` names those that only that user may read, and that are never shown.
     """
 
     service: str
@@ -163,16 +158,12 @@ class _Renderer:
             "apt.conf": "/etc/apt/apt.conf.d/99standfast",
         }
         # A witness has no Kafka, and none of its tools.
-        tools = ["client.conf"] if self.cluster.security and isinstance(machine, Host) else []
+        more = ["client.conf"] if self.cluster.tls and isinstance(machine, Host) else []
+        more += [layout.SECURING] if Stage.PLAINTEXT < self.cluster.stage < Stage.SECURE else []
         return self.set_of(
-            "base",
-            "root",
-            *links,
-            *tools,
-            links=links,
-            voter=machine.name in self.cluster.voters,
-            broker=isinstance(machine, Host),
-        )
+            "base", "root", *links, *more, links=links,
+            voter=machine.name in self.cluster.voters, broker=isinstance(machine, Host),
+        )  # fmt: skip
 
     def firewall(self, wall: Firewall) -> FileSet:
         """No process runs on it, so it takes effect with the deploy: roles/firewall."""
@@ -205,17 +196,19 @@ class _Renderer:
     def topics(self) -> FileSet:
         cluster = self.cluster
         topics = [*cluster.topics.values(), cluster.canary]
+        # Before that stage anybody could read in ZooKeeper what it takes to guess them.
+        passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
         found = self.set_of(
             "topics", "root", "topics.toml",
             bootstrap=cluster.bootstrap.split(","),
             brokers=sorted(h.broker_id for h in cluster.hosts.values()),
             topics=[(t, settings.topic_settings(cluster, t)) for t in topics],
-            grants=grants(cluster), quotas=quotas(cluster),
+            grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
         )  # fmt: skip
-        if not cluster.password_files:
+        if not passwords:
             return found
         own = "passwords.toml"
-        text = self.text("topics", f"topics/{own}", passwords=cluster.passwords())
+        text = self.text("topics", f"topics/{own}", passwords=passwords)
         files = {**found.files, own: text}
         return replace(found, files=files, secrets=frozenset({own}))
 

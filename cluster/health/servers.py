@@ -3,6 +3,8 @@
 No sockets and no clock here. An empty answer is a healthy one; what could not be read counts as
 unhealthy. Some facts are needed by the status too, as names and numbers (leading, strangers,
 single, behind, short): each is decided here once.
+
+Over 300 lines: gates, status and verification find every question to the servers here.
 """
 
 from __future__ import annotations
@@ -117,7 +119,10 @@ def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> lis
 def registration(cluster: Cluster, seen: Registry, host: Host) -> list[Finding]:
     """The broker of a host is registered at its address."""
     address, actual = f"{host.address}:{cluster.ports.kafka}", seen.brokers.get(host.broker_id)
-    if actual == address:
+    # On its way to TLS a broker has two ports, and names the old one first.
+    if actual == address or (
+        cluster.securing and actual == f"{host.address}:{cluster.securing.plain}"
+    ):
         return []
     now = seen.complaint or actual or "not registered"
     where = f"journalctl -u kafka.service on {host.name}"

@@ -16,6 +16,7 @@ from cluster.health.finding import Finding
 from cluster.observed.seen import FileSeen, MachineSeen, SetSeen, texts
 
 DEPLOY = "make deploy"
+CLASSES = "kafka-classes.service"
 WIDER = {"standfast-probe.service": 2.5}  # the unit says what it needs more than others, and why
 
 
@@ -128,6 +129,17 @@ def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             now = str(process.oom_score_adj)
             found.append(Finding(unit, f"oom_score_adj {score}", now, where_now, not lacks))
     return found
+
+
+def class_data(state: str, there: bool) -> list[Finding]:
+    """A broker's class-data archive is `there` and fits, or is being made. `state` is that of the
+    unit which asks Java after each start, and makes another where it does not fit.
+    """
+    if state == "activating" or (there and state != "failed"):
+        return []
+    found = "none that fits: a start takes twice the CPU"
+    where = f"journalctl -u {CLASSES}; systemctl restart {CLASSES}"
+    return [Finding("kafka.service", "a class-data archive", found, where)]
 
 
 def most_exposed(unit: str) -> float:

@@ -1,4 +1,7 @@
-"""What was seen of a cluster: plain data, made by whoever asked, judged by cluster.health."""
+"""What was seen of a cluster: plain data, made by whoever asked, judged by cluster.health.
+
+Over 300 lines: it is one list of shapes, without logic.
+"""
 
 from __future__ import annotations
 

@@ -20,6 +20,8 @@ a complaint is unhealthy: nothing here is ever taken for well because it could n
      "by": ""}
 
 Each of them may be {"complaint": "one sentence"} in place of that.
+
+Over 300 lines: it has one reader for each shape of seen.py.
 """
 
 from __future__ import annotations

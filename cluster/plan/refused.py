@@ -17,12 +17,13 @@ from cluster.model import Cluster, Host, Node, Witness
 from cluster.observed import in_use
 from cluster.observed.seen import MachineSeen
 from cluster.plan.fold import Told, folded
+from cluster.securing import stages
 from cluster.settings.catalogue import fill, fixed, names
 from cluster.settings.protocol import PROTOCOL, is_older, newest
 from cluster.words import ranges
 
 ENSEMBLE = "zookeeper.properties"
-LISTENER = re.compile(r"(?P<protocol>\w+)://(?P<address>[^:/]*):(?P<port>\d+)")
+LISTENER = re.compile(r"\w+://(?P<address>[^:/]*):(?P<port>\d+)")
 BROKER_ID, ZOOKEEPER_ID = "hosts.NAME.broker_id", "hosts.NAME.zookeeper_id"
 # Where nothing is written, Kafka's default is in force: a change from or to it counts as well.
 DEFAULTED = ("offsets.topic.num.partitions", "transaction.state.log.num.partitions")
@@ -50,12 +51,13 @@ def refusals(
     seen: Mapping[str, MachineSeen],
     topics: Iterable[Mapping[str, Any]] = (),
     moving: bool = False,
+    securing: bool = False,
 ) -> list[Refusal]:
     """What is refused of what the rendered `sets` would change on the machines that were seen, and
     of the `topics`' differences (as `standfast topics --check` prints them). `moving`: it is a step
-    of `fab move-voter`.
+    of `fab move-voter`; `securing`: one of `fab secure`.
     """
-    differ = {n: _differences(cluster.nodes[n], sets[n], machine) for n, machine in seen.items()}
+    differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}
     owners = {(key, old): name for name, of in differ.items() for key, (old, _) in of.items()}
     found = [
         _refusal(cluster.nodes[name], key, old, new, owners.get((key, new), ""))
@@ -63,7 +65,9 @@ def refusals(
         for key, (old, new) in of.items()
     ]
     voters = _of_voters(cluster, seen, most=1 if moving else 0)
-    found = folded([*found, *_of_protocol(cluster, sets, seen), *voters])
+    found = folded(
+        [*found, *_of_protocol(cluster, sets, seen), *voters, *_of_stages(cluster, seen, securing)]
+    )
     # Under other numbers every partition seems to lie on the wrong brokers.
     renumbered = any(BROKER_ID in of for of in differ.values())
     return found if renumbered else [*found, *of_topics(topics)]
@@ -73,7 +77,7 @@ def refusals(
 
 
 def _differences(
-    node: Node, sets: Sequence[FileSet], seen: MachineSeen
+    cluster: Cluster, node: Node, sets: Sequence[FileSet], seen: MachineSeen
 ) -> dict[str, tuple[str, str]]:
     """What is fixed and would change, by its name in fixed.yml: in use, asked for."""
     rendered = {s.service: s.files for s in sets}
@@ -87,6 +91,8 @@ def _differences(
         wanted[BROKER_ID] = str(node.broker_id)
         if number := seen.meta_properties.get("broker.id"):
             there[BROKER_ID] = number
+    if cluster.securing or stages.reached(seen) != cluster.stage:  # TLS has a port of its own
+        wanted.pop("ports.kafka", None)
     both = {key: (there[key], wanted[key]) for key in fixed() if key in there and key in wanted}
     return {
         key: (old, new)
@@ -115,13 +121,11 @@ def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str,
         if listener := LISTENER.match(broker.get("listeners", "")):
             found["hosts.NAME.address"] = listener["address"]
             found["ports.kafka"] = listener["port"]
-            found["security"] = "TLS" if listener["protocol"] == "SSL" else "no TLS"
     if voter:
         address = voter.get("clientPortAddress") or voter.get("secureClientPortAddress", "")
         found |= {n: voter[n] for n in ("dataDir", "dataLogDir") if n in voter}
         found["hosts.NAME.address"] = address
         found["ports.zookeeper"] = voter.get("clientPort") or voter.get("secureClientPort", "")
-        found["security"] = "no TLS" if "clientPort" in voter else "TLS"
         for line in _members(voter).values():
             host, _, ports = line.partition(":")
             if host == address:
@@ -129,6 +133,26 @@ def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str,
                 found["ports.zookeeper_peer"] = peer
                 found["ports.zookeeper_election"] = election
     return found
+
+
+# --- TLS ---
+
+
+def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool) -> list[Refusal]:
+    """Another stage between plaintext and TLS than the machines have. Only `fab secure` knows that
+    the last one was rolled to its end, so only it begins the next.
+    """
+    about, new = fixed()["security"], stages.named(cluster.stage)
+    there = {n: at for n, of in seen.items() if (at := stages.reached(of)) is not None}
+    if cluster.securing and not there:
+        why = "a move to TLS is noted, and nothing runs on these machines"
+        return [Refusal((), "security", "nothing", new, why, "fab secure --dry forgets it")]
+    most = 1 if securing or cluster.stage in there.values() else 0
+    return [
+        Refusal((name,), "security", stages.named(stage), new, about.why, about.instead)
+        for name, stage in there.items()
+        if abs(stage - cluster.stage) > most
+    ]
 
 
 # --- the brokers' protocol ---

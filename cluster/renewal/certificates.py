@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -13,11 +14,27 @@ from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
 
 LIFE = timedelta(days=365)
 LEFT = LIFE / 3  # with less than that a deploy renews it
+AUTHORITIES = (CLUSTER, APPLICATIONS)
+NEXT = "next"  # the folder of the authorities that take over, inside that of the old ones
+PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+\n")
 
 
 def authorities(folder: Path) -> dict[str, str]:
-    """The certificates of the authorities in a folder, by name. Raises OSError."""
-    return {name: (folder / f"{name}.crt").read_text("ascii") for name in (CLUSTER, APPLICATIONS)}
+    """The certificates of the authorities that sign, as PEM by name. While others take over, the
+    one that does not sign is believed as well: "other cluster". Raises OSError.
+    """
+    found = {}
+    both = (folder, folder / NEXT) if (folder / NEXT / "believed").exists() else (folder,)
+    for name in AUTHORITIES:
+        for place in both:
+            text = (place / f"{name}.crt").read_text("ascii", "ignore").strip()
+            found[name if place == signing(folder, name) else f"other {name}"] = f"{text}\n"
+    return found
+
+
+def signing(folder: Path, name: str) -> Path:
+    """The folder with the key and certificate that sign as this authority now."""
+    return folder / NEXT if (folder / NEXT / f"{name}.signs").exists() else folder
 
 
 def due(
@@ -81,9 +98,19 @@ def foreign(files: Mapping[str, str], authorities: Mapping[str, str]) -> bool:
 
 
 def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]:
-    """The files beside an identity's key, by name."""
+    """The files beside an identity's key, by name.
+
+    A company's authority comes with those above it. Clients get all of them, since librdkafka wants
+    a root. Servers get the first alone: they would let in whomever the company's root signs.
+    """
+
+    def of(name: str) -> Iterable[str]:
+        for text in sorted({authorities[name], authorities.get(f"other {name}", "")}):
+            yield from PEM.findall(text)[: 1 if identity.address else None]
+
     return {
-        name: "".join(authorities[one] for one in ones) for name, ones in identity.believed.items()
+        file: "".join(pem for name in names for pem in of(name))
+        for file, names in identity.believed.items()
     }
 
 

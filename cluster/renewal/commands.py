@@ -24,10 +24,12 @@ def ask(identities: Iterable[Identity]) -> str:
     commands = [f"install -d -m 755 {IDENTITIES}"]
     for one in identities:
         folder = f"{IDENTITIES}/{one.name}"
+        # For a company's authority. Standfast's own takes the public key alone.
+        who = f"-subj /{'/'.join(reversed(one.subject.split(',')))}"
+        who += f" -addext subjectAltName=IP:{one.address}" if one.address else ""
         commands += [
             f"install -d -o root -g {one.user} -m 750 {folder}",
-            # Of the subject nothing counts: the controller knows who it is for.
-            f"{make} -subj /CN={one.common} -keyout {folder}/{KEY} 2>/dev/null",
+            f"{make} {who} -keyout {folder}/{KEY} 2>/dev/null",
         ]
     return sh(*commands)
 

@@ -50,7 +50,7 @@ def listeners(cluster: Cluster, node: Node) -> dict[str, tuple[str, ...]]:
     ports, at = cluster.ports, node.address
     found: dict[str, tuple[str, ...]] = {}
     if isinstance(node, Host):
-        found["kafka"] = tuple(f"{at}:{port}" for port in cluster.kafka_ports)
+        found["kafka"] = tuple(f"{at}:{n}" for of, n in cluster.listeners.items() if "SSL" in of)
     if node.name in cluster.voters:
         elects = (f"{at}:{ports.zookeeper_election}",) if len(cluster.voters) > 1 else ()
         found["zookeeper"] = (f"{at}:{ports.zookeeper}", *elects)
@@ -73,9 +73,9 @@ def held(
     except ValueError:
         why = "cannot be read" if pem else "is missing"
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
-    found = [_ends(own, now)]
+    found = [_ends(identity, own, now)]
     if stale:
-        found.append((f"its process shows another one until it restarts: fab patch {machine}", DUE))
+        found.append((f"its process shows another one until it restarts: {RENEW} {identity}", DUE))
     serials = {}
     for place, answer in (servers or {}).items():
         serials[place] = ""
@@ -101,9 +101,9 @@ def held(
     )
 
 
-def _ends(own: x509.Certificate, now: datetime) -> tuple[str, int]:
+def _ends(identity: str, own: x509.Certificate, now: datetime) -> tuple[str, int]:
     left = own.not_valid_after_utc - now
-    do = "the cluster needs another authority" if own.issuer == own.subject else RENEW
+    do = "fab authority" if identity.endswith(" authority") else RENEW
     if left <= timedelta():
         return f"has ended: {do}", BAD
     return (f"ends within {SOON.days} days: {do}", DUE) if left < SOON else ("", GOOD)

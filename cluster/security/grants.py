@@ -27,7 +27,7 @@ class Grant:
 
 def grants(cluster: Cluster) -> list[Grant]:
     """All of them, in the inventory's order; none where it has no `security`."""
-    if not cluster.security:
+    if not (cluster.security and cluster.tls):
         return []
     return list(dict.fromkeys((*_denied(cluster.name, cluster.security), *_all(cluster))))
 

@@ -26,7 +26,7 @@ def quotas(cluster: Cluster) -> list[Quota]:
     """Those of the user's own programs. The feed and the collectors have none: what they are for
     comes first.
     """
-    return list(_all(cluster)) if cluster.security else []
+    return list(_all(cluster)) if cluster.tls else []
 
 
 def _all(cluster: Cluster) -> Iterator[Quota]:

@@ -7,8 +7,9 @@ An entry of cluster/settings/catalogue/*.yml has
   reason   why, in sentences: the comment above its line
   each     `voter`: one line for each voter
   owned    which key of the inventory decides it, so that it cannot be overridden as a setting
-  when     `secured`: only where the inventory has `security`; `open`: only where it has not;
-           `passwords`: only where an application has a password
+  since    the first stage between plaintext and TLS that has the line (cluster.model.Stage)
+  before   the first stage that has it no more. A cluster with `security` is at the last stage
+  when     `passwords`: only where an application has a password
   aliases  other names of the same setting, each with its unit as a multiple of this one's
   safe     a rule {equals | one_of | at_least | at_most | between | with, why}: breaking it needs
            accept_risk. `between: [2, 10, 0]` is 2 to 10, or 0; `with`: what a list must hold
@@ -30,6 +31,7 @@ from typing import Any
 
 import yaml
 
+from cluster.model import Stage
 from cluster.problems import InventoryError, Problem
 
 HERE = Path(__file__).resolve().parent
@@ -66,6 +68,7 @@ class Entry:
     each: str | None = None
     owned: str | None = None
     when: str | None = None
+    stages: range = range(len(Stage))
     aliases: Mapping[str, int] = field(default_factory=dict)
     safe: Rule | None = None
     limit: Rule | None = None
@@ -110,7 +113,7 @@ class Fixed:
 @cache
 def fixed() -> Mapping[str, Fixed]:
     """What cannot change once there is data, by the inventory's key or the setting's name."""
-    raw = yaml.safe_load((HERE / "catalogue" / "fixed.yml").read_text(encoding="utf-8"))
+    raw = _data("fixed")
     return {name: Fixed(**entry) for name, entry in raw.items()}
 
 
@@ -131,7 +134,7 @@ def names(kind: str) -> dict[str, dict[str, Any]]:
 @cache
 def catalogue(kind: str) -> Catalogue:
     """The catalogue of `kind`, one of KINDS."""
-    raw = yaml.safe_load((HERE / "catalogue" / f"{kind}.yml").read_text(encoding="utf-8"))
+    raw = _data(kind)
     entries = [_entry(item, part["title"]) for part in raw["sections"] for item in part["settings"]]
     checked = [_entry(item, None) for item in raw["also_checked"]]
     if kind in CLIENT_KINDS:
@@ -149,6 +152,11 @@ def catalogue(kind: str) -> Catalogue:
         kind, raw["file"], raw["version"], (*entries, *checked),
         tuple(plugins["names"]), tuple(plugins["prefixes"]),
     )  # fmt: skip
+
+
+def _data(name: str) -> Any:
+    """A file of the catalogue. Every command reads them all, so libyaml does it."""
+    return yaml.load((HERE / "catalogue" / f"{name}.yml").read_bytes(), yaml.CSafeLoader)
 
 
 def _main(name: str) -> str:
@@ -172,6 +180,10 @@ def _entry(raw: Mapping[str, Any], section: str | None) -> Entry:
         each=raw.get("each"),
         owned=raw.get("owned"),
         when=raw.get("when"),
+        stages=range(
+            Stage[raw.get("since", "PLAINTEXT")],
+            Stage[raw["before"]] if "before" in raw else len(Stage),
+        ),
         aliases=raw.get("aliases", {}),
         safe=_rule(raw.get("safe")),
         limit=_rule(raw.get("limit")),

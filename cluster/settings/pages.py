@@ -9,6 +9,7 @@ from pathlib import Path
 
 import yaml
 
+from cluster.model import Stage
 from cluster.settings.catalogue import KINDS, Catalogue, Entry, Rule, catalogue, fill, names
 from cluster.settings.legal import update_mode
 
@@ -43,9 +44,7 @@ WORDS = {
     "address": "ADDRESS",
     "cluster": "NAME",
     "identity": "the folder of its identity",
-    "protocol_of_all": "PROTOCOL",
-    "kafka_port": "PORT",
-    "for_passwords": "",
+    "listeners": "PROTOCOL://ADDRESS:PORT",
     "protocol": "that of the archive, such as 3.9",
     "zookeeper_port": "`ports.zookeeper`",
     "zookeeper_connect": "every voter's ADDRESS:PORT",
@@ -61,7 +60,6 @@ WORDS = {
     "peer_port": "PORT",
     "election_port": "PORT",
 }
-ONLY = {"secured": " (with `security` alone)", "passwords": " (where one does)"}
 RULES = {"at_least": "at least ", "at_most": "at most ", "with": "with "}
 
 HEAD = """\
@@ -111,14 +109,22 @@ def with_alarms(page: str) -> str:
     return before + alarms() + blank[1:] + after
 
 
+def _only(entry: Entry) -> str:
+    """Which clusters have a line, as the end of a heading."""
+    if entry.when:
+        return " (where one does)"
+    secured = Stage.SECURE in entry.stages and Stage.PLAINTEXT not in entry.stages
+    return " (with `security` alone)" if secured else ""
+
+
 def _part(about: Catalogue) -> Iterator[str]:
     kind = about.kind
     yield f"## {TITLES[kind]}\n"
     yield f"{about.version}; in the inventory: `{WHERE[kind]}`.\n"
     live = kind == "broker"
     for section in dict.fromkeys(entry.section for entry in about.written):
-        when = {entry.when for entry in about.written if entry.section == section}
-        yield f"### {section}{ONLY.get(when.pop() or '', '') if len(when) == 1 else ''}\n"
+        only = {_only(entry) for entry in about.written if entry.section == section}
+        yield f"### {section}{only.pop() if len(only) == 1 else ''}\n"
         yield f"| Setting | Value | By default |{' A change |' if live else ''} Why |"
         yield f"|---|---|---|{'---|' if live else ''}---|"
         for entry in about.written:

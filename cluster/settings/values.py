@@ -39,8 +39,7 @@ def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Se
     """
     own = {"address": host.address, "broker_id": host.broker_id, "rack": host.rack}
     own["protocol"] = protocol or newest("")
-    also = f",SASL_SSL://{host.address}:{cluster.ports.kafka_passwords}"
-    own["for_passwords"] = also if cluster.password_files else ""
+    own["listeners"] = ",".join(f"{of}://{host.address}:{n}" for of, n in cluster.listeners.items())
     facts, overrides = {**cluster_facts(cluster), **own}, cluster.kafka.settings
     rows = _settings(cluster, catalogue("broker"), facts, overrides, "kafka.settings")
     return [replace(r, risk=_risk(cluster, "hosts")) if r.name == RACK else r for r in rows]
@@ -132,13 +131,11 @@ def cluster_facts(cluster: Cluster) -> dict[str, object]:
     return {
         **promise_facts(cluster.promise.retention_days, cluster.promise.outage_days),
         "replication": min(3, len(cluster.hosts)),
-        "kafka_port": cluster.ports.kafka,
         "zookeeper_port": cluster.ports.zookeeper,
         "peer_port": cluster.ports.zookeeper_peer,
         "election_port": cluster.ports.zookeeper_election,
         "zookeeper_connect": cluster.zookeeper_connect,
         "cluster": cluster.name,
-        "protocol_of_all": "SSL" if cluster.security else "PLAINTEXT",
     }
 
 
@@ -161,11 +158,10 @@ def _settings(
 ) -> list[Setting]:
     rows: list[Setting] = []
     left = dict(overrides)
-    met = {None, "secured" if cluster.security else "open"}
-    met |= {"passwords"} if cluster.password_files else set()
+    met = {None, "passwords"} if "SASL_SSL" in cluster.listeners else {None}
     for entry in known.written:
         assert entry.value is not None and entry.section is not None
-        if entry.when not in met:
+        if entry.when not in met or cluster.stage not in entry.stages:
             continue
         reason = fill(entry.reason, facts)
         name = next((n for n in (entry.name, *entry.aliases) if n in left), None)

@@ -6,10 +6,11 @@ from collections.abc import Iterable
 
 from cluster.files.layout import DATA
 from cluster.maintenance.needs import aside
-from cluster.model import AIDES, UNITS, Cluster
+from cluster.model import AIDES, UNITS, Cluster, Stage
 from cluster.observed.seen import AlarmSeen, Snapshot
 from cluster.plan import upgrade
 from cluster.reassignment.throttle import forgotten
+from cluster.securing import stages
 from cluster.settings.protocol import PROTOCOL
 from cluster.sizes import show_size
 from cluster.status.explain import Cause, Explain, Missing, Steps, open_ports, serves, unreached
@@ -36,6 +37,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *limits(cluster, seen),
         *put_aside(seen),
         *upgraded(seen),
+        *securing(seen),
         *changes(
             seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
         ),
@@ -49,6 +51,17 @@ def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
         return []
     what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
     return [Cause(what, f"for fab roll and fab audit {open_ports(cluster)}", "full")]
+
+
+def securing(seen: Snapshot) -> list[Cause]:
+    """A move to TLS that has not ended."""
+    moves = [move for machine in seen.machines.values() if (move := stages.noted(machine))]
+    if not moves:
+        return []
+    stage = moves[0].stage
+    what = f"the cluster is at {stages.named(stage)}: strangers may still be let in"
+    option = " --back" if moves[0].back else " --close" if stage >= Stage.APPLICATIONS else ""
+    return [Cause(what, f"fab secure{option}", "full")]
 
 
 def removed(explain: Explain) -> list[Cause]:

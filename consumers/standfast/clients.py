@@ -3,6 +3,8 @@
 What all connections have in common (addresses, time-outs, TLS and who is asking) is thereby in one
 place. The client libraries are imported where they are used: `import standfast.clients` costs
 nothing.
+
+Over 300 lines: no other file may know how a connection is made.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import os
 import pwd
 import sys
 import time
+from contextlib import suppress
 from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -35,6 +38,7 @@ T = TypeVar("T")
 IDENTITY = "STANDFAST_IDENTITY"
 IDENTITIES = Path("/etc/standfast/identity")
 OWN, SERVERS = "identity.pem", "ca.crt"  # key and certificate; who signs those of the servers
+SECURING = Path("/etc/standfast/base/current/securing.toml")  # is there while `fab secure` lasts
 
 # What each setting of a producer must be for an acknowledgement to mean what the ledger says.
 SAFE = {
@@ -95,10 +99,13 @@ def refuse_risky(settings: Mapping[str, str], accepted: str | None) -> None:
             )
 
 
-def identity() -> Path | None:
-    """The folder with this program's key and certificate. None where it has none: it speaks without
-    TLS then.
+def identity(server: str = "") -> Path | None:
+    """The folder with this program's key and certificate. None where it has none, or where `server`
+    ("host:port") has not moved to TLS yet: it speaks plaintext then.
     """
+    with suppress(UserError):  # there is no such file, mostly
+        if server.endswith(tuple(f":{port}" for port in textfile.toml(SECURING)["plaintext"])):
+            return None
     if IDENTITY in os.environ:
         return Path(os.environ[IDENTITY]) if os.environ[IDENTITY] else None
     try:
@@ -130,7 +137,8 @@ def reader(
     consumer.
     """
     quiet = {"enable_auto_commit": "false", "enable_auto_offset_store": "false"}
-    known = settings or default_settings("consumer")
+    # A broker answers in order: a fetch that waits at a partition's end holds up the next question.
+    known = {**(settings or default_settings("consumer")), "fetch.wait.max.ms": "20"}
     return consumer(known, bootstrap, group_id=group, **quiet, **more)
 
 
@@ -177,11 +185,11 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
     from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE
 
     again = {"max_tries": -1, "delay": 0.05, "max_delay": 0.5}
-    secured = identity() is not None
+    secured = identity(hosts[0])
     return KazooClient(
         hosts=",".join(hosts),
         timeout=timeout,
-        handler=_handler() if secured else None,
+        handler=_handler(secured) if secured else None,
         # By default everybody may change what is made.
         default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if secured else None,
         logger=log("zookeeper"),
@@ -190,13 +198,13 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
     )
 
 
-def _handler() -> Any:
+def _handler(folder: Path) -> Any:
     """Connects kazoo as everybody here connects: by itself it believes the system's authorities."""
     from kazoo.handlers.threading import SequentialThreadingHandler
 
     class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
         def create_connection(self, address: tuple[str, int], timeout: float, **_: Any) -> Any:
-            sock: Any = connection(f"{address[0]}:{address[1]}", timeout)
+            sock: Any = _connection(f"{address[0]}:{address[1]}", timeout, folder)
             sock.do_handshake()
             return sock
 
@@ -209,10 +217,15 @@ def connection(address: str, timeout: float, anybody: bool = False) -> socket.so
     may answer, whatever certificate they show: for what is no secret, and whose answer is not
     believed.
     """
+    return _connection(address, timeout, identity(address), anybody)
+
+
+def _connection(
+    address: str, timeout: float, folder: Path | None, anybody: bool = False
+) -> socket.socket:
     import socket
 
     host, _, port = address.rpartition(":")
-    folder = identity()
     context = _context(folder, anybody) if folder else None
     until = time.monotonic() + timeout
     sock = socket.create_connection((host, int(port)), timeout=timeout)
@@ -231,6 +244,7 @@ def _context(folder: Path, anybody: bool) -> ssl.SSLContext:
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # a company's authority is no root
     if anybody:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
@@ -252,7 +266,7 @@ def _made(
 
     conf: dict[str, Any] = dict(settings)
     conf["bootstrap.servers"] = ",".join(bootstrap)
-    if folder := identity():
+    if folder := identity(conf["bootstrap.servers"]):
         conf |= {
             "security.protocol": "ssl",
             "ssl.ca.location": str(folder / SERVERS),

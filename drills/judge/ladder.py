@@ -12,6 +12,7 @@ from rich.text import Text
 from drills.ground import Entry
 
 DEATHS = ("silent death", "power cut")
+SLOW = 3  # the exit code where every record is there, and a figure missed its target
 
 
 @dataclass(frozen=True)

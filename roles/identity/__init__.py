@@ -17,12 +17,17 @@ from roles.identity.operations import remove, renew
 
 @deploy("Identities")
 def configure() -> None:
-    """With `security` every program that connects to a server has one; without it none."""
+    """With `security` every program that connects to a server has one."""
     machine = roles.machine()
     assert isinstance(machine, Host | Witness)
     if cluster().security:
         renew(name="Make and renew the identities", wanted=of_machine(cluster(), machine))
-    else:
+
+
+@deploy("No identities")
+def forget() -> None:
+    """Without `security` none is kept: a program that finds one speaks TLS."""
+    if not cluster().security:
         remove(name="Keep no identity: there is no TLS")
 
 

@@ -226,7 +226,7 @@ def command(name: str, what: str, options: str) -> str:
     """
     # In one arena the C library gives back what the client library's threads took: 110 MB in place
     # of 180 after a million records.
-    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if connect.cluster().security else ""
+    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if connect.cluster().tls else ""
     program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
     line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()
     return tool(line)

@@ -105,7 +105,7 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
             f"ZooKeeper serves on {listed(cluster.there(cluster.voters))}, with an empty tree"
         )
     servers = ensemble.serving(cluster)
-    owner = subject(cluster.name, "kafka") if cluster.security else ""
+    owner = subject(cluster.name, "kafka") if cluster.tls else ""
     tree.write(servers, made.nodes, owner)
     tree.write(servers, {CLUSTER: {"version": "1", "id": number}}, owner)
     console.print("ZooKeeper has its tree again: the brokers may start")
@@ -220,7 +220,7 @@ def _start(cluster: Cluster, console: Console) -> int:
 
     ensemble.until(lacks, WHOLE, "every copy to be in sync")
     console.print(f"every copy is in sync ({time.monotonic() - began:.0f} s)")
-    if cluster.security:
+    if cluster.tls:
         console.print("a deploy lets the applications in again: no disk says what they may do")
         deploy(cluster)
     console.print("next: fab status, and fab audit")

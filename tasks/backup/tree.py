@@ -1,10 +1,10 @@
-"""ZooKeeper's tree: read for a backup, and written by a restore."""
+"""ZooKeeper's tree: read for a backup, written by a restore, and handed over by `fab secure`."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
@@ -80,6 +80,35 @@ def write(servers: Iterable[str], nodes: Mapping[str, Any], owner: str = "") -> 
             for result in transaction.commit_async().get(timeout=ANSWER):
                 if isinstance(result, Exception):
                     raise result
+
+
+def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -> None:
+    """Give every node to `owner`, the brokers' subject, as `write` makes them; "" opens it to
+    everybody. The nodes in `without` are deleted first. Raises OSError.
+    """
+    from kazoo.exceptions import NoNodeError
+    from kazoo.security import OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, make_acl
+
+    own = [make_acl("x509", owner, all=True)] if owner else OPEN_ACL_UNSAFE
+    with _client(servers) as client:
+        for path in without:
+            with suppress(NoNodeError):
+                client.delete_async(path).get(timeout=ANSWER)
+        paths = ["/"]
+        while paths:
+            asked = {}
+            for path in paths:
+                others = READ_ACL_UNSAFE if owner and not path.startswith(HIDDEN) else []
+                asked[path] = (
+                    client.set_acls_async(path, [*own, *others]),
+                    client.get_children_async(path),
+                )
+            paths = []
+            for path, (given, children) in asked.items():
+                with suppress(NoNodeError):  # it went meanwhile
+                    given.get(timeout=ANSWER)
+                    paths += [f"{path.rstrip('/')}/{name}" for name in children.get(timeout=ANSWER)]
+            paths = [path for path in paths if path != "/zookeeper/config"]  # nobody may change it
 
 
 @contextmanager

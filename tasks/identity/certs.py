@@ -50,6 +50,8 @@ def begun(task: str, doing: str) -> Cluster:
     cluster = connect.begin(doing)
     if not cluster.security:
         connect.die(f"{task}: {cluster.name} has no `security`: there are no certificates", code=2)
+    if not cluster.tls:
+        connect.die(f"{task}: the servers do not all speak TLS yet; next: fab secure")
     return cluster
 
 

@@ -11,7 +11,9 @@ from pathlib import Path
 import connect
 from asking import ask, shown
 from cluster.model import Cluster
+from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import NONSENSE, snapshot
+from cluster.renewal.certificates import foreign
 from cluster.renewal.overview import Held, held, listeners
 from cluster.security import identities
 from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
@@ -27,8 +29,7 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
     """All certificates, this controller's first; and why machines could not be asked, by name.
     `processes`: also whether the consumers' have read theirs, which takes some seconds.
     """
-    sets = {name: [] for name in cluster.present}  # type: ignore[var-annotated]
-    seen = snapshot(ask.everything(cluster, sets, ["machines"], disks=False))
+    seen = _machines(cluster)
     serve = servers(cluster, seen.machines)
     needs = machines.look(cluster, seen.machines if processes else ())
     now, unasked = datetime.now(UTC), dict(seen.unasked)
@@ -46,6 +47,23 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
             stale = any(file.endswith(f"/{OWN}") for file in used)
             found.append(held(name, one.name, pem, now, shows, stale))
     return found, unasked
+
+
+def held_by(cluster: Cluster) -> Snapshot:
+    """The machines, with their certificates. Raises OSError where this controller's authorities did
+    not sign them: what it gave them would lock everybody else out.
+    """
+    signs, seen = authority.of(cluster), _machines(cluster)
+    for name, machine in seen.machines.items():
+        if any(foreign(files, signs.certificates) for files in machine.identities.values()):
+            raise OSError(
+                f"{signs.folder} did not sign the certificates on {name}: get the one that did"
+            )
+    return seen
+
+
+def _machines(cluster: Cluster) -> Snapshot:
+    return snapshot(ask.everything(cluster, {n: [] for n in cluster.present}, ["machines"], False))
 
 
 def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError]:

@@ -8,23 +8,26 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 
 import connect
+from cluster.maintenance.due import restart
 from cluster.model import UNITS, Cluster
+from cluster.observed.seen import Snapshot
 from cluster.problems import did_you_mean
-from cluster.renewal.overview import Held
-from cluster.security.identities import APPLICATIONS, Identity, of_machine
+from cluster.roll.due import Due
+from cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
 from cluster.words import listed
 from connect import authority
-from tasks import lock
+from tasks import lock, rendered
 from tasks.identity import look
 from tasks.identity.certs import begun, show
+from tasks.maintenance.machines import Machines
 
 ALL = "all"
 WAIT = 180.0  # seconds for the servers to show them: one that was down may have to start
-EVERY = 2.0  # seconds between two looks
+EVERY = 1.0  # seconds between two looks
 
 
 def main(which: str) -> int:
@@ -38,8 +41,8 @@ def main(which: str) -> int:
         hint = did_you_mean(which, known) or f"; there are {', '.join(sorted(known))}"
         connect.die(f"renew {which}: no such identity{hint}", code=2)
     try:
-        with lock.Lock(cluster, cluster.present, "a renewal"):
-            return _renew(cluster, here, there)
+        with lock.Lock(cluster, cluster.present, "a renewal") as held:
+            return _renew(cluster, here, there, held)
     except (lock.Held, OSError) as error:  # or this controller cannot sign
         connect.die(f"renew: {error}")
     except KeyboardInterrupt:
@@ -58,45 +61,85 @@ def chosen(cluster: Cluster, which: str) -> tuple[list[Identity], dict[str, list
 
 
 def _renew(
-    cluster: Cluster, here: Sequence[Identity], there: Mapping[str, Sequence[Identity]]
+    cluster: Cluster,
+    here: Sequence[Identity],
+    there: Mapping[str, Sequence[Identity]],
+    held: lock.Lock,
 ) -> int:
     signs, began = authority.of(cluster), datetime.now(UTC)
+    look.held_by(cluster)
     before, _ = look.everything(cluster, processes=False)
     for one in here:
         authority.write(signs.folder / one.name, signs.files(one))
-
-    def give(name: str) -> None:
-        signs.give(there[name], lambda command: connect.run(cluster, name, command))
-        if "kafka" in (one.name for one in there[name]):
-            # The probe looks when it starts, and has the broker take what is new.
-            connect.run(cluster, name, f"systemctl restart --no-block {UNITS['probe']}")
-
-    failed = {name: why for name, why in connect.each(there, give).items() if why}
+    failed = give(cluster, there)
     given = there.keys() - failed.keys()
     if given:
         print(f"made anew on {listed(sorted(given))}; now each server has to show its own")
-    late = _late(cluster, given)
+    waiting = late(cluster, given)
     for old in before:
         if old.machine in given and old.identity in cluster.consumers and old.ended(began):
             # It is refused since then, and would be for as long as it runs.
             unit = cluster.units(old.machine)[old.identity]
             connect.run(cluster, old.machine, f"systemctl restart --no-block {unit}")
+    # While certificates had ended the cluster is not whole, and no gate would open.
+    stopped = 0
+    if not (waiting or failed or any(old.ended(began) for old in before)):
+        stopped = restart_consumers(cluster, held, "fab renew")
     found, unasked = look.everything(cluster)
     show(found, {**unasked, **{name: str(why) for name, why in failed.items()}})
     for one in here:
         if one.authority == APPLICATIONS:
             print(f"- {one.name}: copy {signs.folder / one.name} to its machine, and restart it")
-    return 1 if late or failed or unasked else 0
+    return 1 if waiting or failed or unasked or stopped else 0
 
 
-def _late(cluster: Cluster, names: Collection[str]) -> list[Held]:
-    """Wait until every server of these machines shows the certificate that it has. Returns those of
-    which that is not so after `WAIT` seconds.
+def give(cluster: Cluster, there: Mapping[str, Sequence[Identity]]) -> dict[str, OSError]:
+    """Make these identities anew, by machine. Returns where that failed, and why."""
+    signs = authority.of(cluster)
+
+    def one(name: str) -> None:
+        signs.give(there[name], lambda command: connect.run(cluster, name, command))
+        if "kafka" in (one.name for one in there[name]):
+            # The probe looks when it starts, and has the broker take what is new.
+            connect.run(cluster, name, f"systemctl restart --no-block {UNITS['probe']}")
+
+    return {name: why for name, why in connect.each(there, one).items() if why}
+
+
+def late(cluster: Cluster, names: Collection[str]) -> list[str]:
+    """Wait until every server of these machines shows the certificate that it has. Returns a
+    sentence for each of which that was not seen within `WAIT` seconds.
     """
     until = time.monotonic() + WAIT
     while True:
-        found, _ = look.everything(cluster, processes=False)
-        late = [one for one in found if one.machine in names and not one.in_use]
-        if not late or time.monotonic() > until:
-            return late
+        found, unasked = look.everything(cluster, processes=False)
+        left = [f"{name}: {why}" for name, why in unasked.items() if name in names]
+        left += [
+            f"{one.machine}, {one.identity}: {'; '.join(one.wrong)}"
+            for one in found
+            if one.machine in names and not one.in_use
+        ]
+        if not left or time.monotonic() > until:
+            return left
         time.sleep(EVERY)
+
+
+def restart_consumers(cluster: Cluster, held: lock.Lock, again: str) -> int:
+    """Restart the consumers that show an old certificate, behind the roll's gates: librdkafka reads
+    its files once. `again` is the command that goes on with it. Returns a roll's exit code.
+    """
+    roll = _Consumers(cluster, rendered(cluster), ALL, WAIT, held)
+    roll.again = again
+    return roll.run(yes=True)
+
+
+class _Consumers(Machines):
+    task, over = "roll", "every consumer shows its newest certificate"
+
+    def due(self, seen: Snapshot) -> Iterable[Due]:
+        return [
+            restart(seen.machines[name], name, service, unit, "it shows its old certificate")
+            for name, of in self.needs.items()
+            for service, unit in self.cluster.units(name).items()
+            if any(file.endswith(f"/{OWN}") for file in of.replaced.get(unit, ()))
+        ]

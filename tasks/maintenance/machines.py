@@ -62,11 +62,14 @@ def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> i
         return 130
 
 
-def look(cluster: Cluster, names: Iterable[str]) -> dict[str, Needs | OSError]:
-    """What each machine needs, as it says itself."""
+def look(
+    cluster: Cluster, names: Iterable[str], packages: bool = False
+) -> dict[str, Needs | OSError]:
+    """What each machine needs, as it says itself; with `packages` also which upgrades."""
+    program = ["python3", "-c", NEEDS.read_text(), *(["--packages"] if packages else [])]
 
     def one(name: str) -> Needs:
-        line = shlex.join(["python3", "-c", NEEDS.read_text(), *cluster.units(name).values()])
+        line = shlex.join([*program, *cluster.units(name).values()])
         try:
             return needs(json.loads(connect.run(cluster, name, line, seconds=90)))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -77,6 +80,8 @@ def look(cluster: Cluster, names: Iterable[str]) -> dict[str, Needs | OSError]:
 
 class Machines(Roll):
     """What both have in common."""
+
+    packages = False  # whether apt is asked what it would upgrade
 
     def __init__(
         self,
@@ -95,7 +100,9 @@ class Machines(Roll):
     def look(self) -> Snapshot:
         """As a roll's, and what the machines need; one that does not say is not due."""
         seen = super().look()
-        found = look(self.cluster, [name for name in self.names if name in seen.machines])
+        found = look(
+            self.cluster, [name for name in self.names if name in seen.machines], self.packages
+        )
         self.needs = {name: of for name, of in found.items() if isinstance(of, Needs)}
         return seen
 
@@ -130,6 +137,7 @@ class Patches(Machines):
     """Those machines with packages to upgrade, or that run on what upgrades took away."""
 
     task, over = "patch", "every package is the newest, and what runs uses it"
+    packages = True
 
     def run(self, yes: bool) -> int:
         """As a roll's, with the lists of packages asked for anew first."""

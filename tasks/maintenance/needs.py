@@ -1,7 +1,8 @@
 """Looks at what a machine needs of its operator, on the machine itself; prints one JSON object.
 
 Sent over SSH and run by the host's own Python as root: it changes nothing, and imports nothing but
-the standard library. argv[1:] are systemd units. cluster.maintenance.needs says what it prints.
+the standard library. argv[1:] are systemd units, after --packages where apt is to be asked too.
+cluster.maintenance.needs says what it prints.
 """
 
 from __future__ import annotations
@@ -66,13 +67,14 @@ def process(unit: str) -> list[str]:
         return []
 
 
-def look(units: list[str]) -> dict[str, Any]:
-    """All of it."""
+def look(units: list[str], packages: bool = True) -> dict[str, Any]:
+    """All of it; with `packages` also what apt would upgrade, which takes it seconds."""
+    upgrades = said("apt-get", "--simulate", "--with-new-pkgs", "upgrade") if packages else ""
     release, version = os.uname().release, os.uname().version
     image = said("dpkg-query", "-W", "-f", "${Version}", f"linux-image-{release}")
     kernels = said("sh", "-c", "linux-version list | linux-version sort").split()
     since = said("systemctl", "show", "--value", "-p", "UserspaceTimestampMonotonic")
-    wanted, packages = Path("/run/reboot-required"), Path("/run/reboot-required.pkgs")
+    wanted, by = Path("/run/reboot-required"), Path("/run/reboot-required.pkgs")
     return {
         "boot": Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
         "up": time.monotonic() - int(since or 0) / 1e6,
@@ -82,15 +84,12 @@ def look(units: list[str]) -> dict[str, Any]:
             "rebuilt": image if image and image not in version else "",
         },
         "asked": wanted.exists(),
-        "asked_by": sorted(set(packages.read_text().split())) if packages.exists() else [],
+        "asked_by": sorted(set(by.read_text().split())) if by.exists() else [],
         "replaced": {unit: files for unit in units if (files := process(unit))},
-        "upgrades": re.findall(
-            r"^Inst (\S+)",
-            said("apt-get", "--simulate", "--with-new-pkgs", "upgrade"),
-            re.MULTILINE,
-        ),
+        "upgrades": re.findall(r"^Inst (\S+)", upgrades, re.MULTILINE),
     }
 
 
 if __name__ == "__main__":
-    print(json.dumps(look(sys.argv[1:])))
+    asked = [word for word in sys.argv[1:] if word != "--packages"]
+    print(json.dumps(look(asked, packages="--packages" in sys.argv)))

@@ -7,11 +7,15 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
+import connect
 from cluster.model import Cluster
 from drills.ground import Entry, Ground
+from drills.outside import outside
 from drills.stream import Stream
-from lab.machine import Lab
+from lab.machine import Lab, enter
+from standfast import clients
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
 from tests.lab.conftest import cluster, deployed, figure, lab, pytest_terminal_summary
 
@@ -62,3 +66,30 @@ def nothing_is_lost(ground: Ground) -> None:
 def ground(cluster: Cluster, lab: Lab, deployed: object, tmp_path: Path) -> Iterator[Ground]:
     with loaded(cluster, lab, tmp_path) as it:
         yield it
+
+
+def anew(cluster: Cluster, inventory: Path) -> None:
+    """The lab with hosts that nothing was ever deployed on, as an inventory has them."""
+    assert cluster.lab
+    lab = Lab.load(inventory)
+    with outside():
+        lab.down()
+        lab.up()
+    enter(cluster.lab)
+    connect.read_ssh_anew()  # new hosts have new keys
+
+
+@pytest.fixture
+def plain(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """Bare hosts, and the lab's inventory as the previous Standfast could have it: without TLS, a
+    firewall and a hardened host. Afterwards the hosts are bare again.
+    """
+    tree = yaml.safe_load(cluster.path.read_text())
+    for key in ("hardened", "security", "firewall"):
+        tree.pop(key, None)
+    inventory = tmp_path / "plain.yml"
+    inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
+    anew(cluster, inventory)
+    monkeypatch.setenv(clients.IDENTITY, "")
+    yield inventory
+    anew(cluster, cluster.path)

@@ -12,7 +12,7 @@ import socket
 import ssl
 import subprocess
 import tarfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
@@ -29,7 +29,7 @@ from confluent_kafka.admin import (
 
 import connect
 from asking.knock import OPEN, Place, knock
-from cluster.files.layout import IDENTITIES
+from cluster.files.layout import FIREWALL, IDENTITIES
 from cluster.model import UNITS, Cluster
 from cluster.security.identities import OWN, SERVERS, Identity
 from connect import authority
@@ -55,7 +55,7 @@ from tests.drills.planted import Secrets
 from tests.drills.test_roll import LITTLE, PAUSE, flowing
 from tests.lab import aftermath
 from tests.lab.conftest import Figure, everywhere, inventory_with, processes
-from tests.servers.test_security import sent
+from tests.servers.security.conftest import sent
 from tests.unit.verify.test_strangers import server
 from tests.verify import canary, machines
 from tests.verify.strangers import BEGINS
@@ -70,6 +70,20 @@ pytestmark = [
     pytest.mark.usefixtures("deployed"),
     pytest.mark.filterwarnings("ignore:ssl.TLSVersion"),  # that it is old is why it is tried
 ]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _behind_the_firewall(cluster: Cluster, deployed: object) -> Iterator[None]:
+    """The intruder is inside: tests/lab/test_firewall.py has who is not."""
+
+    def firewalls(word: str) -> None:
+        everywhere(
+            cluster.nodes, lambda name: connect.run(cluster, name, f"systemctl {word} {FIREWALL}")
+        )
+
+    firewalls("stop")
+    yield
+    firewalls("start")
 
 
 @pytest.fixture
@@ -288,5 +302,5 @@ def test_no_secret_lies_where_others_read(
     assert fab(cluster.path, "backup", f"--to={file}").code == 0
     assert file.stat().st_mode & 0o777 == 0o600
     with tarfile.open(file) as tar:
-        tar.extractall(tmp_path / "backup", filter="data")
+        tar.extractall(tmp_path / "backup")
     assert hunted.in_files(tmp_path / "backup") == {"the password of warehouse"}

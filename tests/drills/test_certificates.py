@@ -15,8 +15,8 @@ from drills.fab import fab
 from drills.hosts import unit
 from drills.wait import LONG, wait_until
 from tasks.identity import renew
-from tests.drills.test_roll import LITTLE, PAUSE, flowing, went_well
-from tests.lab.conftest import Figure, processes
+from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
+from tests.lab.conftest import Figure
 
 LIFE = 150.0  # seconds that certificates are good for, to see what comes after
 BACK = 180.0  # target in seconds
@@ -25,15 +25,32 @@ pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
 
 
 def test_all_certificates_are_renewed_under_a_stream(cluster: Cluster, figure: Figure) -> None:
-    before = processes(cluster)
+    before = servers(cluster)
     with flowing(cluster, "renew", LITTLE) as stream:
         with stream.fault("fab renew"):
             went_well(fab(cluster.path, "renew"))
         figure("fab renew: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-    after = processes(cluster)
-    for host, units in before.items():
-        changed = {name for name, of in units.items() if after[host][name].pid != of.pid}
-        assert changed <= {"standfast-probe.service"}, host
+    assert servers(cluster) == before
+    went_well(fab(cluster.path, "certs"))  # the consumers show theirs as well
+
+
+def test_other_authorities_take_over_under_a_stream(cluster: Cluster, figure: Figure) -> None:
+    """At the end a broker and a voter start anew. They believe the new authority alone, so all who
+    call them prove that they show its certificates as clients too.
+    """
+    before, first = servers(cluster), next(iter(cluster.hosts))
+    old = authority.of(cluster).certificates
+    for words in (["authority"], ["authority", "--retire"]):
+        # The feed starts again between the steps, as every application does.
+        with flowing(cluster, "authority", LITTLE) as stream:
+            with stream.fault(what := " ".join(["fab", *words])):
+                went_well(fab(cluster.path, *words))
+            figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
+    assert servers(cluster) == before
+    assert not {*old.values()} & {*authority.of(cluster).certificates.values()}
+    with flowing(cluster, "authority", LITTLE):
+        went_well(fab(cluster.path, "reboot", first))
+    went_well(fab(cluster.path, "certs"))
 
 
 def test_one_command_helps_on_the_day_after_all_certificates_have_ended(

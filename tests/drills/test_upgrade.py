@@ -14,7 +14,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -29,8 +29,7 @@ from dist.__main__ import java_archives
 from drills.deploys import COMMAND, deploy
 from drills.fab import fab, roll
 from drills.outside import outside
-from lab.machine import Lab, enter
-from standfast import clients
+from tests.drills.conftest import anew
 from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, everywhere, inventory_with
 
@@ -41,38 +40,11 @@ PREVIOUS = "67b1f1744f47fd1431c3fa04ddae368105cdaecc"
 pytestmark = pytest.mark.drill
 
 
-def anew(cluster: Cluster, inventory: Path) -> None:
-    """The lab with hosts that nothing was ever deployed on, as an inventory has them."""
-    assert cluster.lab
-    lab = Lab.load(inventory)
-    with outside():
-        lab.down()
-        lab.up()
-    enter(cluster.lab)
-    connect.read_ssh_anew()  # new hosts have new keys
-
-
 @pytest.fixture
 def bare(cluster: Cluster) -> None:
     found = everywhere(cluster.nodes, lambda host: connect.run(cluster, host, "ls /etc"))
     if any("standfast" in said.split() for said in found.values()):
         anew(cluster, cluster.path)
-
-
-@pytest.fixture
-def plain(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """The lab's inventory with what the previous Standfast could: it had no TLS, and could not
-    deploy onto a hardened host.
-    """
-    tree = yaml.safe_load(cluster.path.read_text())
-    for key in ("hardened", "security"):
-        tree.pop(key, None)
-    inventory = tmp_path / "plain.yml"
-    inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
-    anew(cluster, inventory)
-    monkeypatch.setenv(clients.IDENTITY, "")
-    yield inventory
-    anew(cluster, cluster.path)
 
 
 @pytest.fixture
@@ -85,7 +57,7 @@ def previous(cluster: Cluster, tmp_path: Path) -> tuple[Path, Path]:
         if taken.returncode:
             pytest.fail(f"git has no {PREVIOUS}: git fetch --unshallow ({taken.stderr.decode()})")
         with tarfile.open(fileobj=io.BytesIO(taken.stdout)) as tar:
-            tar.extractall(tmp_path / "whole", filter="data")
+            tar.extractall(tmp_path / "whole")
         shutil.move(tmp_path / "whole", root)
     then, now = (
         yaml.safe_load(path.read_text()) for path in (root / "inventory/lab.yml", cluster.path)

@@ -77,14 +77,6 @@ def deployed(cluster: Cluster, lab: Lab, figure: Figure) -> tuple[Deployed, bool
     return first, bare
 
 
-def archived(cluster: Cluster) -> bool:
-    """Whether no host makes a class-data archive: that takes time from what is measured."""
-    look = "systemctl is-active kafka-classes.service; true"
-    return "activating" not in " ".join(
-        everywhere(cluster.hosts, lambda h: connect.run(cluster, h, look)).values()
-    )
-
-
 def made_live(cluster: Cluster) -> Deployed:
     """Deploy the lab's own inventory, and roll where an earlier test left another one live."""
     done = deploys.deploy(cluster.path)

@@ -80,19 +80,6 @@ def test_a_hardened_host_is_deployed_onto_as_the_others_are(cluster: Cluster, la
     assert f"{host.address} {host.name}" in kept
 
 
-def test_a_second_deploy_changes_nothing_and_restarts_nothing(
-    cluster: Cluster, figure: Figure
-) -> None:
-    before, staged = processes(cluster), links(cluster)
-    done = deploy(cluster.path)
-    assert done.code == 0, done.last_words
-    assert done.changes == 0, done.text
-    assert "stale" not in done.text, done.text
-    assert processes(cluster) == before
-    assert links(cluster) == staged
-    figure("deploy that changes nothing", done.seconds, 6)
-
-
 def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Path) -> None:
     before, was = processes(cluster), links(cluster)
     try:
@@ -237,7 +224,20 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
     assert after[victim].pop(probe).state == "active"
     before[victim].pop(probe)
     assert after == before
-    assert deploy(cluster.path).changes == 0
+
+
+def test_a_second_deploy_changes_nothing_and_restarts_nothing(
+    cluster: Cluster, figure: Figure
+) -> None:
+    """Not after the repair above either."""
+    before, staged = processes(cluster), links(cluster)
+    done = deploy(cluster.path)
+    assert done.code == 0, done.last_words
+    assert done.changes == 0, done.text
+    assert "stale" not in done.text, done.text
+    assert processes(cluster) == before
+    assert links(cluster) == staged
+    figure("deploy that changes nothing", done.seconds, 6)
 
 
 def test_an_archive_that_arrives_with_a_wrong_checksum_is_not_unpacked(

@@ -26,7 +26,7 @@ from drills.result import Fault, Result
 from drills.stream import Stream
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfast.feed.ledger import read_ledger
-from tests.lab.conftest import Figure, archived, everywhere
+from tests.lab.conftest import Figure, everywhere
 
 # Seconds. The targets for a pause of acknowledgements, and of a sink at its collector's death; a
 # hung process is restarted within the last two. A figure is held against them, and never asserted:
@@ -48,7 +48,9 @@ def stream(
     with Stream(cluster, folder, name="test", rate=RATE) as running:
         running.start()
         with suppress(Overdue):  # on a busy machine it waits for its turn: then as it is
-            wait_until(lambda: archived(cluster), 60, "the brokers' class-data archives", every=1)
+            wait_until(
+                lambda: hosts.archived(cluster), 60, "the brokers' class-data archives", every=1
+            )
         running.healthy()
         yield running
 

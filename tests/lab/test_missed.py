@@ -133,7 +133,7 @@ def wrong(found: dict[str, dict[int, dict[str, Any]]]) -> list[dict[str, Any]]:
 @pytest.fixture(scope="module")
 def stream(cluster: Cluster, deployed: object, tmp_path_factory: pytest.TempPathFactory) -> Stream:
     """A feed whose records are all in the sinks, and which has ended."""
-    with Stream(cluster, tmp_path_factory.mktemp("missed"), rate=400, name="missed") as stream:
+    with Stream(cluster, tmp_path_factory.mktemp("missed"), rate=1000, name="missed") as stream:
         stream.start()
         wait_until(lambda: stream.acknowledged > 2500, LONG, "2,500 acknowledgements")
         assert stream.stop()

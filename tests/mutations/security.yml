@@ -5,12 +5,12 @@ consumers/standfast/clients.py:
     - why: Anybody in between could pass for a server of the cluster.
       text: context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
       becomes: context = ssl.SSLContext(ssl.PROTOCOL_TLS)
-connect/authority.py:
+connect/signing.py:
   tests: [standfast/test_identity]
   without:
     - why: An application could pass for a server.
-      text: usages = [Usage.SERVER_AUTH] if identity.address else []
-      becomes: usages = [Usage.SERVER_AUTH]
+      text: if identity.address else [Usage.CLIENT_AUTH]
+      becomes: if True else [Usage.CLIENT_AUTH]
 consumers/standfast/probe/certificates.py:
   tests: [standfast/probe/test_certificates]
   without:
@@ -23,3 +23,15 @@ cluster/renewal/overview.py:
     - why: A server that still shows an old certificate would be called good.
       text: if other != own
       becomes: if other == own
+cluster/renewal/certificates.py:
+  tests: [connect/test_authority]
+  without:
+    - why: A server would let in whomever a company's root signs.
+      text: 1 if identity.address else None
+      becomes: None
+cluster/plan/refused.py:
+  tests: [cluster/securing/test_stages]
+  without:
+    - why: A deploy could leave out a stage on the way to TLS, and servers would not understand each other.
+      text: abs(stage - cluster.stage) > most
+      becomes: abs(stage - cluster.stage) > 2

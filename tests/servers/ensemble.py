@@ -5,8 +5,8 @@ with the settings that Standfast renders for them.
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
-import tarfile
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -49,8 +49,7 @@ class Ensemble:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.running: dict[str, subprocess.Popen[bytes]] = {}
-        with tarfile.open(ARCHIVE) as archive:
-            archive.extractall(folder / "zookeeper", filter="data")
+        shutil.unpack_archive(ARCHIVE, folder / "zookeeper")
 
     def start(self, cluster: Cluster, name: str, first: bool = False) -> None:
         """Start a voter anew, with the voters of `cluster`; `first`: it may begin empty."""
@@ -92,8 +91,7 @@ class Servers(Ensemble):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
-        with tarfile.open(KAFKA) as archive:
-            archive.extractall(folder / "kafka", filter="data")
+        shutil.unpack_archive(KAFKA, folder / "kafka")
 
     def data(self, host: str) -> Path:
         """A broker's log."""

@@ -75,7 +75,7 @@ def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
 
 def write(root: Path, *patches: str) -> Path:
     """The base with the patches (YAML) as root/inventory/test.yml, and the script that it names."""
-    tree = yaml.safe_load(BASE)
+    tree = yaml.load(BASE, yaml.CSafeLoader)
     for patch in patches:
         tree = merged(tree, yaml.safe_load(patch) or {})
     if tree.get("security") == {"authority": "authority"}:  # not the project's folder
@@ -84,7 +84,7 @@ def write(root: Path, *patches: str) -> Path:
     script.parent.mkdir(parents=True, exist_ok=True)
     script.write_text("print('mine')\n")
     path = root / "test.yml"
-    path.write_text(yaml.safe_dump(tree, sort_keys=False))
+    path.write_text(yaml.dump(tree, Dumper=yaml.CSafeDumper, sort_keys=False))
     return path
 
 

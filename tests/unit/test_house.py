@@ -23,6 +23,7 @@ INSIDE = [
     if len(row) == 2
 ]
 MOST = 8  # files beside the folders of a package
+LONG = 300  # lines
 
 
 def may_import(importer: str, imported: str) -> bool:
@@ -86,3 +87,10 @@ def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(pa
     assert len(beside) <= MOST, beside
     inside = {f"{folder.name}.{path.parent.name}" for path in folder.glob("*/*.py")}
     assert inside == {name for name in INSIDE if name.split(".")[0] == folder.name}
+
+
+def test_a_long_file_says_why_in_its_head() -> None:
+    """A file of tests is a list of cases, and as long as that."""
+    texts = {path: path.read_text("utf-8") for _, path in modules() if "test_" not in path.name}
+    long = {path: text for path, text in texts.items() if text.count("\n") > LONG}
+    assert [path for path, text in long.items() if f"\nOver {LONG} lines: " not in text] == []

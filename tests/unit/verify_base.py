@@ -40,8 +40,8 @@ ARTIFACTS = Artifacts(
 
 @cache
 def lab() -> Cluster:
-    """The lab's inventory, without TLS: librdkafka's mock brokers have none."""
-    return replace(load(ROOT / "inventory" / "lab.yml"), security=None)
+    """The lab's inventory, without a firewall and TLS: librdkafka's mock brokers have none."""
+    return replace(load(ROOT / "inventory" / "lab.yml"), security=None, firewall=None)
 
 
 @cache

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from pathlib import Path
+
+import pytest
 
 import connect
 from cluster.health.finding import Finding
@@ -29,23 +30,41 @@ def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:
     )
 
 
-def test_nobody_is_let_in_without_a_certificate(secured: str) -> None:
-    """nobody in without a certificate"""
+@pytest.fixture(scope="module")
+def doors() -> dict[tuple[str, str, str], bool]:
+    """Whether a stranger is let in, by machine, "address:port" and how. All are tried at once: a
+    firewall lets each try wait.
+    """
     cluster = connect.cluster()
-    node, ports = cluster.nodes[secured], cluster.ports
-    places: dict[int, Callable[[str, Path | None], bool]] = {}
-    if secured in cluster.hosts:
-        places[ports.kafka] = lambda at, by: let_in(at, VERSIONS, by)
-    if secured in cluster.voters:
-        places[ports.zookeeper] = lambda at, by: let_in(at, SRVR, by)
-        places |= dict.fromkeys((ports.zookeeper_election, ports.zookeeper_peer), heard)
-    believed, look = authority.operator(cluster) / SERVERS, "fab plan; fab roll"
-    hold(
-        [
-            Finding(f"{node.address}:{port}", "shut to strangers", f"open {how}", look)
+    ports, believed = cluster.ports, authority.operator(cluster) / SERVERS
+    broker = dict.fromkeys(
+        (ports.kafka, cluster.kafka_ports[0]), lambda at, by: let_in(at, VERSIONS, by)
+    )
+    voter = {
+        ports.zookeeper: lambda at, by: let_in(at, SRVR, by),
+        **dict.fromkeys((ports.zookeeper_election, ports.zookeeper_peer), heard),
+    }
+    with ThreadPoolExecutor(64) as pool:
+        tried = {
+            (name, at := f"{node.address}:{port}", how): pool.submit(open_to, at, by)
+            for nodes, places in ((cluster.hosts, broker), (cluster.voters, voter))
+            for name, node in cluster.there(nodes).items()
             for port, open_to in places.items()
             for how, by in (("in plaintext", None), ("over TLS, without a certificate", believed))
-            if open_to(f"{node.address}:{port}", by)
+        }
+    return {door: answer.result() for door, answer in tried.items()}
+
+
+def test_nobody_is_let_in_without_a_certificate(
+    doors: dict[tuple[str, str, str], bool], secured: str
+) -> None:
+    """nobody in without a certificate"""
+    look = "fab secure" if connect.cluster().securing else "fab plan; fab roll"
+    hold(
+        [
+            Finding(at, "shut to strangers", f"open {how}", look)
+            for (name, at, how), is_open in doors.items()
+            if is_open and name == secured
         ]
     )
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 
 import connect
+from cluster.files.layout import KAFKA
 from cluster.health import services as health
+from cluster.roll.commands import sh
 from tests.verify import machines
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold, unasked
@@ -41,3 +43,15 @@ def test_no_service_can_do_more_than_it_needs(looks: Looks, node: str) -> None:
     except (OSError, ValueError, KeyError, TypeError) as error:
         unasked(node, error)
     hold(health.exposed([s.unit for s in looks.sets(node) if s.unit], rated))
+
+
+def test_a_broker_has_its_class_data_archive(broker: str) -> None:
+    """class-data archive for a fast start"""
+    cluster = connect.cluster()
+    size = f"wc -c < {KAFKA}/classes.jsa || echo 0"
+    command = sh(f"systemctl show --value -p ActiveState {health.CLASSES}", size)
+    try:
+        state, size = machines.run(cluster, cluster.hosts[broker], command).split()
+    except (OSError, ValueError) as error:
+        unasked(broker, error)
+    hold(health.class_data(state, size != "0"))

@@ -19,13 +19,13 @@ sections:
           What dies together: a power line, a switch, a room. Kafka spreads the copies of each new
           partition over as many racks as there are. Left out where the inventory names none.
       - name: listeners
-        value: "{protocol_of_all}://{address}:{kafka_port}{for_passwords}"
+        value: "{listeners}"
         owned: hosts.NAME.address and ports.kafka
         reason: >-
           Where the broker listens: the inventory's address, no name. A name that resolves
           differently somewhere is an outage.
       - name: advertised.listeners
-        value: "{protocol_of_all}://{address}:{kafka_port}{for_passwords}"
+        value: "{listeners}"
         owned: hosts.NAME.address and ports.kafka
         reason: >-
           What the broker tells clients and the other brokers to connect to. The same address, so
@@ -218,94 +218,105 @@ sections:
     settings:
       - name: security.inter.broker.protocol
         value: SSL
-        when: secured
+        since: OWN_CLIENTS
         owned: security
         reason: The brokers are clients of each other, and show their certificates like all others.
       - name: ssl.client.auth
         value: required
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: >-
           Nobody connects without a certificate of one of the cluster's two authorities. By default
           anybody does who believes the broker's.
       - name: ssl.keystore.type
         value: PEM
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: Key and certificate lie in one file, which is replaced whole. Kafka does not find out the kind by itself.
       - name: ssl.keystore.location
         value: /etc/standfast/identity/kafka/identity.pem
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: Who this broker is. All brokers have one subject, each its own key and address.
       - name: ssl.truststore.type
         value: PEM
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: As above.
       - name: ssl.truststore.location
         value: /etc/standfast/identity/kafka/clients.crt
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: Whose certificates count, those of the cluster and of the applications. The system's own authorities do not.
       - name: zookeeper.ssl.client.enable
         value: "true"
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: ZooKeeper takes nothing else.
       - name: zookeeper.clientCnxnSocket
         value: org.apache.zookeeper.ClientCnxnSocketNetty
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: ZooKeeper's default client cannot do TLS.
       - name: zookeeper.ssl.protocol
         value: TLSv1.3
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: By default the client offers TLS 1.2 alone, and the voters take 1.3 alone.
       - name: zookeeper.ssl.keystore.type
         value: PEM
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: As above.
       - name: zookeeper.ssl.keystore.location
         value: /etc/standfast/identity/kafka/identity.pem
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: The same identity.
       - name: zookeeper.ssl.truststore.type
         value: PEM
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: As above.
       - name: zookeeper.ssl.truststore.location
         value: /etc/standfast/identity/kafka/ca.crt
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: A voter's certificate is the cluster's own. One of an application's could pass for a voter otherwise.
       - name: zookeeper.set.acl
         value: "true"
-        when: secured
+        since: BROKERS_CLOSED
         owned: security
         reason: What a broker writes into ZooKeeper, the brokers alone may change.
       - name: authorizer.class.name
         value: kafka.security.authorizer.AclAuthorizer
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: By default whoever connects may do everything.
       - name: allow.everyone.if.no.acl.found
         value: "false"
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: What no rule allows is denied. This is the default, said aloud.
       - name: super.users
         value: "User:CN=kafka,O={cluster};User:CN=operator,O={cluster}"
-        when: secured
+        since: BROKERS_CLOSED
         owned: security
         reason: >-
           The brokers and the operator may do everything. An application may do what follows from its
           entry in the inventory. Each name has the cluster's in it: a certificate of any other one
           is nobody's here.
+
+  - title: While fab secure moves the cluster to TLS
+    settings:
+      - name: super.users
+        value: "User:CN=kafka,O={cluster};User:CN=operator,O={cluster};User:ANONYMOUS"
+        since: BROKERS_ACCEPT
+        before: BROKERS_CLOSED
+        owned: security
+        reason: >-
+          A client at the plaintext port is ANONYMOUS, and may do everything, as before. The access
+          rules hold for each client from the moment that it moves to TLS.
 
   - title: Applications that show a password
     settings:

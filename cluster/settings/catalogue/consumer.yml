@@ -7,22 +7,22 @@ sections:
     settings:
       - name: security.protocol
         value: ssl
-        when: secured
+        since: OWN_CLIENTS
         owned: security
         reason: The brokers speak nothing else.
       - name: ssl.ca.location
         value: "{identity}/ca.crt"
-        when: secured
+        since: OWN_CLIENTS
         owned: security
         reason: Whose certificates are a broker's.
       - name: ssl.certificate.location
         value: "{identity}/identity.pem"
-        when: secured
+        since: OWN_CLIENTS
         owned: security
         reason: The certificate says who it is, and the brokers what it may do.
       - name: ssl.key.location
         value: "{identity}/identity.pem"
-        when: secured
+        since: OWN_CLIENTS
         owned: security
         reason: The key lies in the same file, so that both are renewed at once.
 also_checked:

@@ -40,7 +40,7 @@ security:
   why: >-
     servers are restarted one by one, and meanwhile those with TLS and those without it could not talk
     to each other
-  instead: put it back; so far only a new cluster begins with `security`
+  instead: put it back; fab secure moves a running cluster to TLS, stage by stage
 voters:
   why: >-
     voters are restarted one by one, and meanwhile the old ones count as well as the new: they could

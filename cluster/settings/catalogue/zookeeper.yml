@@ -17,22 +17,22 @@ sections:
           change waits until it is flushed.
       - name: clientPort
         value: "{zookeeper_port}"
-        when: open
+        before: VOTERS_CLOSED
         owned: ports.zookeeper
         reason: Where the brokers connect.
       - name: clientPortAddress
         value: "{address}"
-        when: open
+        before: VOTERS_CLOSED
         owned: hosts.NAME.address and witnesses.NAME.address
         reason: Listen for clients on the inventory's address only.
       - name: secureClientPort
         value: "{zookeeper_port}"
-        when: secured
+        since: VOTERS_CLOSED
         owned: ports.zookeeper
         reason: Where the brokers connect, with TLS. There is no other port.
       - name: secureClientPortAddress
         value: "{address}"
-        when: secured
+        since: VOTERS_CLOSED
         owned: hosts.NAME.address and witnesses.NAME.address
         reason: Listen for clients on the inventory's address only.
       - name: "server.{id}"
@@ -107,118 +107,133 @@ sections:
     settings:
       - name: serverCnxnFactory
         value: org.apache.zookeeper.server.NettyServerCnxnFactory
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           ZooKeeper's default server cannot do TLS.
       - name: authProvider.x509
         value: org.apache.zookeeper.server.auth.X509AuthenticationProvider
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Who a client is, its certificate says.
       - name: enforce.auth.enabled
         value: "true"
-        when: secured
+        since: VOTERS_CLOSED
         owned: security
         reason: >-
           A client without an identity is sent away before it reads anything.
       - name: enforce.auth.schemes
         value: x509
-        when: secured
+        since: VOTERS_CLOSED
         owned: security
         reason: >-
           Certificates are the only identities here.
       - name: X509AuthenticationProvider.superUser
         value: "CN=operator,O={cluster}"
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           The operator may change what the brokers made: a restore and a rescue do.
       - name: ssl.keyStore.type
         value: PEM
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Key and certificate lie in one file, which is replaced whole.
       - name: ssl.keyStore.location
         value: /etc/standfast/identity/zookeeper/identity.pem
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Who this voter is, for its clients.
       - name: ssl.trustStore.type
         value: PEM
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           As above.
       - name: ssl.trustStore.location
         value: /etc/standfast/identity/zookeeper/ca.crt
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Whose certificates count: the cluster's own. Whoever connects may read the whole tree, so applications do not.
       - name: client.certReload
         value: "true"
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           A renewed certificate takes effect without a restart.
       - name: sslQuorum
         value: "true"
-        when: secured
+        since: BROKERS_ACCEPT
         owned: security
         reason: >-
           The voters talk to each other with TLS as well.
       - name: portUnification
         value: "false"
-        when: secured
+        since: VOTERS_CLOSED
         owned: security
         reason: >-
           And with nothing else.
       - name: ssl.quorum.keyStore.type
         value: PEM
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           As above.
       - name: ssl.quorum.keyStore.location
         value: /etc/standfast/identity/zookeeper/identity.pem
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Who this voter is, for the others.
       - name: ssl.quorum.trustStore.type
         value: PEM
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           As above.
       - name: ssl.quorum.trustStore.location
         value: /etc/standfast/identity/zookeeper/ca.crt
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           As for clients.
       - name: sslQuorumReloadCertFiles
         value: "true"
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           As for clients.
       - name: fips-mode
         value: "false"
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           With the default, true, nobody looks for whom a voter's certificate is. One with that of another address became the leader.
       - name: ssl.quorum.allowReverseDnsLookup
         value: "false"
-        when: secured
+        since: VOTERS_ACCEPT
         owned: security
         reason: >-
           Certificates are for addresses. What a name server says of these does not count.
+
+  - title: While fab secure moves the cluster to TLS
+    settings:
+      - name: client.portUnification
+        value: "true"
+        since: VOTERS_ACCEPT
+        before: VOTERS_CLOSED
+        owned: security
+        reason: The port for clients takes TLS and plaintext, until every client speaks TLS.
+      - name: portUnification
+        value: "true"
+        since: VOTERS_ACCEPT
+        before: VOTERS_CLOSED
+        owned: security
+        reason: The ports for voters take both as well. All voters accept TLS before the first one calls with it.
 
 also_checked:
   - name: maxClientCnxns

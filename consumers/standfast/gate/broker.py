@@ -2,6 +2,8 @@
 
 It decides with standfast.gate.decide. While it waits it tells the gates of the other brokers what
 is damaged here (/standfast/gates): after a power cut on all, each may wait for the others.
+
+Over 300 lines: it is one start, read from top to bottom.
 """
 
 from __future__ import annotations

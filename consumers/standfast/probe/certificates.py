@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 EVERY = 60.0  # seconds between two looks
 ANSWER = 10.0  # seconds for a broker's answer
-SOON = 30 * 86_400  # seconds before its end, from which on a certificate is an alarm
+SOON = (30, 14, 3)  # days before its end at which a certificate is an alarm, each time anew
 CLIENTS = "clients.crt"  # beside its certificate: whom a broker believes
 AGAIN = 3600.0  # seconds after which that is said once more
 ALTER, BROKER, DELETE = 44, 4, 1  # Kafka's numbers: IncrementalAlterConfigs, and what it alters
@@ -46,8 +46,9 @@ class Certificates(Turns):
 
     def turn(self, now: float) -> None:
         """One look."""
-        wrong = [f"{name} ends within 30 days" for name in ending(self._folder)]
-        there = self._broker and (self._folder / "kafka").is_dir()
+        wrong = [f"{name} ends within {days} days" for name, days in ending(self._folder).items()]
+        secured = self._broker and clients.identity(self._broker.address)
+        there = secured and (self._folder / "kafka").is_dir()
         try:
             if self._broker and there and not fresh(self._broker, self._folder):
                 take(self._broker, self._folder)
@@ -62,14 +63,18 @@ class Certificates(Turns):
             over("certificate", "every certificate of this machine is good for longer")
 
 
-def ending(folder: Path) -> list[str]:
-    """The identities whose certificates end soon, or have ended."""
-    look = ["openssl", "x509", "-noout", "-checkend", str(SOON), "-in"]
-    found = []
+def ending(folder: Path) -> dict[str, int]:
+    """The identities whose certificates end soon, or have ended: within how many days, by name."""
+    found = {}
     for path in sorted(folder.glob(f"*/{clients.OWN}")):
-        done = subprocess.run([*look, path], capture_output=True, text=True, timeout=ANSWER)
-        if "will expire" in done.stdout:
-            found.append(path.parent.name)
+        for days in SOON:
+            look = ["openssl", "x509", "-noout", "-checkend", str(days * 86_400), "-in", str(path)]
+            if (
+                b"will expire"
+                not in subprocess.run(look, capture_output=True, timeout=ANSWER).stdout
+            ):
+                break
+            found[path.parent.name] = days
     return found
 
 

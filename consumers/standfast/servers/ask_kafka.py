@@ -61,7 +61,7 @@ def topics(bootstrap: Sequence[str], until: float | None = None) -> Answer:
     brokers = [f"{answered.host}:{answered.port}"] if answered else bootstrap
     try:
         settings, unset = _topic_settings(admin, list(found), left(until)), ""
-        secured = clients.identity() is not None
+        secured = clients.identity(brokers[0]) is not None
         allowed = grants.there(admin, left(until)) if secured else []
         limited = quotas.there(brokers, left(until)) if secured else []
         known = passwords.there(brokers, left(until)) if secured else []

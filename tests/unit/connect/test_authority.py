@@ -9,13 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from cluster.model import Cluster
+from cluster import fields
+from cluster.model import Cluster, Security
 from cluster.renewal import certificates
 from cluster.renewal.certificates import foreign, wrong
 from cluster.security import identities
 from cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
 from connect import authority
 from connect.authority import Authority
+from tests.unit.company_base import company
 from tests.unit.inventory_base import loaded
 
 KAFKA = Identity("kafka", "kafka", "test", "kafka", "10.0.0.11")
@@ -112,8 +114,7 @@ def test_who_may_not_sign_works_on_until_the_certificate_ends(
 ) -> None:
     folder = authority.operator(cluster)
     (signs.folder / "cluster.key").unlink()
-    for module in (certificates, authority):  # it is due as soon as it is made
-        monkeypatch.setattr(module, "LEFT", 2 * certificates.LIFE)
+    monkeypatch.setattr(certificates, "LEFT", 2 * certificates.LIFE)  # it is due once it is made
     assert authority.operator(cluster) == folder
     (folder / OWN).unlink()
     with pytest.raises(OSError, match=r"cluster\.key cannot be read"):
@@ -129,11 +130,11 @@ def test_a_command_may_keep_the_passphrase(tmp_path: Path) -> None:
     assert not (signs.folder / "passphrase").exists()
     file.write_text("wrong\n")  # it is read once
     assert judged(signs, KAFKA, signs.files(KAFKA)) == ""
-    authority.printed.cache_clear()
+    fields.printed.cache_clear()
     with pytest.raises(OSError, match=r"cluster\.key cannot be read with what cat prints"):
         signs.files(KAFKA)
     file.unlink()
-    authority.printed.cache_clear()
+    fields.printed.cache_clear()
     with pytest.raises(OSError, match=r"security\.passphrase: cat ended with 1, and printed no"):
         signs.files(KAFKA)
 
@@ -144,3 +145,97 @@ def test_who_may_not_sign_is_told_where_the_passphrase_lies(
     (signs.folder / "passphrase").write_text("wrong\n")
     with pytest.raises(OSError, match=r"cluster\.key cannot be read with passphrase beside it"):
         signs.files(identities.operator(cluster))
+
+
+@pytest.fixture
+def theirs(cluster: Cluster, tmp_path: Path) -> Authority:
+    """A company's, which a command signs for."""
+    command = company(tmp_path / "company", tmp_path / "theirs")
+    return authority.of(replace(cluster, security=Security(tmp_path / "theirs", sign=command)))
+
+
+def test_no_server_believes_a_companys_root(
+    theirs: Authority, cluster: Cluster, tmp_path: Path
+) -> None:
+    root, files = (tmp_path / "company/root.crt").read_text(), theirs.files(KAFKA)
+    assert judged(theirs, KAFKA, files) == ""
+    assert root not in "".join(files.values())
+    assert root in theirs.files(identities.operator(cluster))[SERVERS]
+
+
+@pytest.mark.parametrize(
+    ("words", "extensions", "why"),
+    [
+        (("-subj", "/CN=operator"), "", "kafka is that of CN=operator"),
+        (("-copy_extensions", "none"), "", "kafka is for no address"),
+        (("-days", "800"), "", "kafka is valid for more than 365 days"),
+        (("-noout",), "", "kafka is missing"),
+        (("-nonsense",), "", "sh ended with 1"),
+        ((), "extendedKeyUsage=serverAuth", "kafka must allow clientAuth and serverAuth"),
+        ((), "basicConstraints=CA:TRUE", "kafka is an authority's"),
+    ],
+)
+def test_what_a_company_signs_is_checked_before_it_is_used(
+    theirs: Authority, tmp_path: Path, words: tuple[str, ...], extensions: str, why: str
+) -> None:
+    if extensions:
+        (tmp_path / "company/extensions").write_text(extensions)
+    careless = replace(theirs.security, sign=(*theirs.security.sign, *words))
+    with pytest.raises(OSError, match=f"security.sign: .*{why}"):
+        replace(theirs, security=careless).files(KAFKA)
+
+
+def test_a_companys_key_may_lie_in_the_folder_encrypted(theirs: Authority, tmp_path: Path) -> None:
+    (theirs.folder / "passphrase").write_text("sesame\n")
+    signs = replace(theirs, security=Security(theirs.folder))
+
+    def put(name: str, *more: str) -> None:
+        key, to = tmp_path / f"company/{name}.key", theirs.folder / "cluster.key"
+        subprocess.run(["openssl", "pkey", "-in", key, "-out", to, *more], check=True)
+
+    put("cluster")
+    with pytest.raises(OSError, match="not encrypted"):
+        signs.files(KAFKA)
+    put("root", "-aes256", "-passout", "pass:sesame")
+    with pytest.raises(OSError, match="is not the key of the first certificate"):
+        signs.files(KAFKA)
+    put("cluster", "-aes256", "-passout", "pass:sesame")
+    assert judged(signs, KAFKA, signs.files(KAFKA)) == ""
+
+
+def test_one_authority_for_servers_and_applications_is_refused(
+    cluster: Cluster, signs: Authority
+) -> None:
+    (signs.folder / "applications.crt").write_text(signs.certificates["cluster"])
+    with pytest.raises(OSError, match="must hold two authorities"):
+        authority.of(cluster)
+
+
+def test_successors_that_cannot_sign_are_never_believed(
+    cluster: Cluster, signs: Authority, tmp_path: Path
+) -> None:
+    company(tmp_path / "company", signs.folder / "next")  # no key, and no command
+    with pytest.raises(OSError, match=r"next/cluster\.key cannot be read"):
+        authority.successors(cluster)
+    assert authority.of(cluster) == signs
+
+
+def test_a_command_may_decrypt_a_password(tmp_path: Path) -> None:
+    cluster = loaded(tmp_path, "sinks: {warehouse: {decrypt: [base64, -d]}}")
+    with pytest.raises(OSError, match=r"password_file: .* ended with 1, and printed no password"):
+        cluster.sinks["warehouse"].logins()
+    (tmp_path / "secret").write_text("aHVudGVyMg==")
+    assert cluster.sinks["warehouse"].logins()[0][-1] == "hunter2"
+
+
+def test_a_password_that_others_can_read_is_noticed(tmp_path: Path) -> None:
+    (file,) = loaded(tmp_path).plain_passwords
+    file.touch()
+    for folder, mode, is_open in (
+        (0o755, 0o644, True),
+        (0o755, 0o600, False),
+        (0o700, 0o644, False),
+    ):
+        tmp_path.chmod(folder)
+        file.chmod(mode)
+        assert fields.open_to_others(file) == is_open

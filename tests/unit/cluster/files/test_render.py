@@ -48,9 +48,9 @@ def sets_of(cluster: Cluster, name: str, artifacts: Artifacts = ARTIFACTS) -> di
 def test_every_kind_of_machine_gets_its_services(inventory: Path) -> None:
     cluster = load(inventory)
     host = sets_of(cluster, "kafka1")
-    assert list(host)[:6] == ["base", "zookeeper", "kafka", "topics", "probe", "alert"]
+    assert list(host)[:7] == ["base", "firewall", "zookeeper", "kafka", "topics", "probe", "alert"]
     assert set(cluster.consumers) < set(host)
-    assert list(sets_of(cluster, "witness1")) == ["base", "zookeeper", "probe", "alert"]
+    assert list(sets_of(cluster, "witness1")) == ["base", "firewall", "zookeeper", "probe", "alert"]
     assert sets_of(cluster, "db1") == {}
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster.files.unitfile import differences, directives
-from cluster.health.services import exposed, most_exposed
+from cluster.health.services import class_data, exposed, most_exposed
 from cluster.model import Firewall
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.verify_base import lab, sets
@@ -88,3 +88,9 @@ def test_a_place_that_a_unit_brings_back_is_known_as_systemd_shows_it() -> None:
     text, shown = "[Service]\nBindPaths=/a /b\n", {"BindPaths": "/b:/b:rbind /a:/a:rbind"}
     assert differences(text, shown) == []
     assert differences(text, {"BindPaths": "/a:/a:rbind"}) == [("BindPaths", "/b", "nothing")]
+
+
+def test_a_class_data_archive_that_could_not_be_made_is_a_finding() -> None:
+    assert class_data("inactive", there=True) == class_data("activating", there=False) == []
+    assert class_data("inactive", there=False)
+    assert class_data("failed", there=True), "it is the one that did not fit"

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster.model import Application
+from cluster.model import Application, Security
 from cluster.observed import look_at
 from cluster.observed.seen import FolderSeen, Listener, MachineSeen
 from cluster.plan import occupied
@@ -71,7 +71,7 @@ def test_a_program_at_the_port_for_passwords_is_refused_where_that_will_be_used(
     old = {"old": Application("old", password_file=Path("secret"))}
     found = [
         occupied.refusals(cluster, {"kafka1": sets("kafka1")}, seen)
-        for cluster in (lab(), replace(lab(), applications=old))
+        for cluster in (lab(), replace(lab(), applications=old, security=Security(Path("a"))))
     ]
     assert found[0] == []
     assert str(found[1][0]).startswith("kafka1: *:9094: java -> kafka.service")

@@ -56,7 +56,7 @@ def test_a_server_that_shows_another_one_or_none_is_not_good(shown: tuple[str, s
 def test_a_consumer_shows_the_new_one_after_its_next_start(shown: tuple[str, str]) -> None:
     found = held("kafka1", "collector", shown[0], datetime.now(UTC), stale=True)
     assert found.code == DUE
-    assert found.wrong == ("its process shows another one until it restarts: fab patch kafka1",)
+    assert found.wrong == ("its process shows another one until it restarts: fab renew collector",)
 
 
 @pytest.mark.parametrize(("text", "says"), [("", "is missing"), ("nothing", "cannot be read")])
@@ -65,11 +65,11 @@ def test_what_cannot_be_read_is_never_good(text: str, says: str) -> None:
     assert (found.code, found.wrong) == (BAD, (f"{says}: fab renew",))
 
 
-def test_an_authority_is_not_renewed_by_a_command(tmp_path: Path) -> None:
+def test_an_authority_is_replaced_and_not_renewed(tmp_path: Path) -> None:
     signs = authority.of(loaded(tmp_path, "security: {authority: authority}"))
     then = datetime.now(UTC) + timedelta(days=3640)
     found = held("controller", "cluster authority", signs.certificates["cluster"], then)
-    assert found.wrong == ("ends within 30 days: the cluster needs another authority",)
+    assert found.wrong == ("ends within 30 days: fab authority",)
 
 
 def test_voters_and_brokers_have_ports_that_show_certificates(tmp_path: Path) -> None:

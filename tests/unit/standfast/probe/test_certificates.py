@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,6 @@ from standfast.probe.certificates import Certificates, Declined
 from standfast.servers.local import Server
 from tests.unit.inventory_base import loaded
 
-YEAR = 366 * 86_400
-
 
 def test_a_certificate_that_ends_soon_is_told_of_until_it_is_renewed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -26,12 +25,15 @@ def test_a_certificate_that_ends_soon_is_told_of_until_it_is_renewed(
     looks = Certificates(None, folder)
     looks.turn(0)
     assert capsys.readouterr().err == ""
-    monkeypatch.setattr(certificates, "SOON", YEAR)
-    looks.turn(1)
-    looks.turn(2)
-    told = capsys.readouterr().err.splitlines()
-    assert told == ["<2>alarm certificate: root ends within 30 days: fab renew"]
+    for days in (30, 14, 3):
+        monkeypatch.setattr(authority, "LIFE", timedelta(days=days - 1))
+        authority.write(folder / "root", authority.of(cluster).files(operator(cluster)))
+        looks.turn(1)
+        looks.turn(2)
+        told = capsys.readouterr().err.splitlines()
+        assert told == [f"<2>alarm certificate: root ends within {days} days: fab renew"]
     monkeypatch.undo()
+    authority.write(folder / "root", authority.of(cluster).files(operator(cluster)))
     looks.turn(3)
     assert capsys.readouterr().err.startswith("<2>over certificate: ")
 

@@ -1,4 +1,4 @@
-"""`fab certs` and `fab renew`, without a cluster; tests/servers/test_security.py has one."""
+"""`fab certs` and `fab renew`, without a cluster; tests/servers/security/ has one."""
 
 from __future__ import annotations
 

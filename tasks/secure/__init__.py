@@ -1,0 +1,1 @@
+"""`fab secure`: a running cluster moves from plaintext to TLS."""

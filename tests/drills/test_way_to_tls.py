@@ -1,0 +1,88 @@
+"""A plaintext cluster moves to TLS under a load: there, back, and there for good.
+
+On a lab that is made anew for it: so it comes after the files that need the deployed one.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import connect
+from cluster.inventory.load import load
+from cluster.model import Cluster
+from drills.deploys import deploy
+from drills.fab import Running, fab
+from standfast import clients
+from tests.drills.test_roll import LITTLE, PAUSE, flowing, staged, went_well
+from tests.lab.conftest import Figure, inventory_with
+from tests.lab.test_verify import verify
+
+LONGEST = 3600.0  # seconds for all stages, on a machine with much else to do
+pytestmark = [pytest.mark.drill, pytest.mark.timeout(2 * LONGEST)]
+
+
+def test_a_running_cluster_moves_to_tls_and_loses_no_record(
+    cluster: Cluster, plain: Path, tmp_path: Path, figure: Figure, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before = load(plain)
+    (folder := tmp_path / "secure").mkdir()
+    (folder / "password").write_text("correct-horse")
+    old = {"old": {"reads": ["trades"], "password_file": str(folder / "password")}}
+    wanted = {"security": {"authority": str(folder / "authority")}, "applications": old}
+    staged(plain)
+    same_port = fab(inventory_with(before, folder, **wanted), "secure")
+    assert (same_port.code, "ports: {kafka: 9093}" in same_port.text) == (2, True), same_port.text
+    secure = inventory_with(before, folder, **wanted, ports__kafka=9093)
+    refused = deploy(secure)
+    assert (refused.code, "fab secure" in refused.text) == (1, True), refused.text
+
+    def killed_at(stage: int, *words: str) -> None:
+        with Running(secure, "secure", *words) as running:
+            running.says(f"^stage {stage}: ", LONGEST)
+            running.says("healthy after", LONGEST)
+        assert "fab secure" in fab(secure, "status").text
+
+    with flowing(before, "plaintext", LITTLE) as stream:
+        killed_at(5)
+        killed_at(3, "--back")
+        went_well(fab(secure, "secure", "--back", seconds=LONGEST))
+        assert deploy(plain).changes == 0
+        with stream.fault("fab secure"):
+            done = went_well(fab(secure, "secure", seconds=LONGEST))
+        figure("fab secure: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
+        figure("fab secure: the whole", done.seconds)
+        early = fab(secure, "secure", "--close")
+        assert (early.code, "port 9092 still serves" in early.text) == (1, True), early.text
+    del stream.seen  # its clients are connected to the plaintext port
+    monkeypatch.setenv(clients.IDENTITY, str(folder / "authority/operator"))
+    with flowing(load(secure), "tls", LITTLE) as stream:
+        with stream.fault("fab secure --close"):
+            went_well(fab(secure, "secure", "--close", seconds=LONGEST))
+        figure(
+            "fab secure --close: acknowledgements paused",
+            stream.faults[-1].acknowledged.worst,
+            PAUSE,
+        )
+    assert deploy(secure).changes == 0
+    assert fab(secure, "secure", "--back").code == 1
+    checked, _ = verify(load(secure))
+    assert checked.returncode == 0, checked.stdout
+    assert _open_nodes(before) == []
+    said = connect.run(before, next(iter(cluster.hosts)), "journalctl -q -o cat -t standfast")
+    assert "begins: a move to TLS by root@" in said
+
+
+def _open_nodes(cluster: Cluster) -> list[str]:
+    """The nodes of ZooKeeper's tree that others than their owner may change."""
+    client = clients.zookeeper(cluster.zookeeper_connect.split(","))
+    client.start()
+    try:
+        paths = ["/"]
+        for path in paths:
+            paths += [f"{path.rstrip('/')}/{name}" for name in client.get_children(path)]
+        rights = ((path, right) for path in paths for right in client.get_acls(path)[0])
+        return [path for path, of in rights if of.id.scheme == "world" and of.acl_list != ["READ"]]
+    finally:
+        client.stop()

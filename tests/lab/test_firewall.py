@@ -1,0 +1,61 @@
+"""The lab's firewall, from the controller's address, a client's and a stranger's."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster.model import Cluster
+from lab.machine import Lab
+
+SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
+pytestmark = pytest.mark.usefixtures("deployed")
+
+
+def answered(source: str, place: tuple[str, int]) -> bool:
+    try:
+        socket.create_connection(place, SILENCE, source_address=(source, 0)).close()
+    except TimeoutError:
+        return False
+    except ConnectionRefusedError:  # nobody listens, and no rule is in the way
+        return True
+    return True
+
+
+def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster, lab: Lab) -> None:
+    """The database's machine has no firewall: there the same knocks find every door open."""
+    assert cluster.firewall
+    ports, controller = cluster.ports, str(lab.plan.controller)
+    client, stranger = cluster.firewall.clients[0], str(lab.plan.controller + 2)
+    declared = {
+        controller: {22, ports.kafka, ports.zookeeper},
+        client: {ports.kafka},
+        stranger: set(),
+    }
+    tried = [
+        (source, name, port)
+        for source in declared
+        for name in cluster.machines
+        for port in (22, 8080, *vars(ports).values())
+    ]
+
+    def knock(source: str, name: str, port: int) -> bool:
+        return answered(source, (cluster.machines[name].address, port))
+
+    def addresses(word: str) -> None:
+        for address in (client, stranger):
+            subprocess.run(["ip", "address", word, f"{address}/32", "dev", "bridge"], check=True)
+
+    addresses("replace")
+    try:
+        with ThreadPoolExecutor(len(tried)) as pool:
+            found = dict(zip(tried, pool.map(lambda of: knock(*of), tried), strict=True))
+    finally:
+        addresses("delete")
+    assert found == {
+        (source, name, port): name in cluster.databases or port in declared[source]
+        for source, name, port in tried
+    }

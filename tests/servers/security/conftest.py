@@ -1,0 +1,115 @@
+"""The servers that these tests share, and how they are asked."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from confluent_kafka import KafkaError, KafkaException, Producer
+
+import connect
+from cluster.files.render import file_sets
+from cluster.model import Application, Cluster, Security
+from cluster.security import identities
+from connect import authority
+from drills.wait import wait_until
+from standfast import clients
+from standfast.servers import questions
+from standfast.topics import command as topics
+from tests.servers.ensemble import Servers, local
+from tests.unit.verify_base import ARTIFACTS, lab
+
+BILLING = Application(
+    "billing", writes=("trades",), reads=("trades.dead-letter",), transactional="billing-"
+)
+FLOOD = Application("flood", writes=("trades",), quota={"writes": 10_000})
+PASSWORD = "correct-horse"
+QUICK = {
+    "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+}
+PATIENCE = 120.0  # seconds for a JVM to serve, on a machine with much else to do
+
+
+@pytest.fixture(scope="package")
+def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Servers, Cluster]]:
+    """One voter and one broker with TLS, on loopback, with authorities of their own."""
+    folder = tmp_path_factory.mktemp("secured")
+    whole = local(lab())
+    (secret := folder / "secret").write_text(PASSWORD)
+    old = Application("old", writes=("trades",), password_file=secret)
+    name, host = next(iter(whole.hosts.items()))
+    cluster = replace(
+        whole, hosts={name: host}, witnesses={}, security=Security(folder / "authority"),
+        topics={n: replace(t, replication=1, partitions=1) for n, t in whole.topics.items()},
+        canary=replace(whole.canary, replication=1, partitions=1),
+        consumers={"collector": whole.consumers["collector"]},
+        applications={"billing": BILLING, "flood": FLOOD, "old": old},
+        kafka=replace(whole.kafka, settings=QUICK),
+    )  # fmt: skip
+    servers = Servers(folder)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(clients.IDENTITY, str(authority.operator(cluster)))
+        servers.start(cluster, name, first=True)
+        wait_until(lambda: mode(cluster), PATIENCE, "ZooKeeper")
+        servers.broker(cluster, name)
+        wait_until(lambda: registered(cluster), PATIENCE, "Kafka")
+        converge(cluster, folder)
+        yield servers, cluster
+    for one in list(servers.running):
+        servers.stop(one)
+
+
+@pytest.fixture
+def secured(running: tuple[Servers, Cluster], monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    """The cluster that runs; a test is the operator as long as it does not say otherwise."""
+    monkeypatch.setenv(clients.IDENTITY, str(authority.operator(running[1])))
+    return running[1]
+
+
+def mode(cluster: Cluster) -> str:
+    return questions.zookeeper_mode(cluster.zookeeper_connect, 5)
+
+
+def registered(cluster: Cluster) -> object:
+    return questions.kafka_metadata(cluster.bootstrap, 5).brokers
+
+
+def converge(cluster: Cluster, folder: Path) -> None:
+    """Make the topics, and allow what the inventory says, as a deploy does it."""
+    sets = file_sets(cluster, next(iter(cluster.hosts.values())), ARTIFACTS)
+    for name, text in next(s for s in sets if s.service == "topics").files.items():
+        (folder / name).write_text(text)
+    arguments = argparse.Namespace(config=folder / "topics.toml", check=False, deadline=60)
+    assert topics.run(arguments) == 0
+    assert topics.run(argparse.Namespace(**{**vars(arguments), "check": True})) == 0
+
+
+@pytest.fixture
+def become(
+    secured: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Callable[[str], None]:
+    """Call it with an application's name, to be that from then on."""
+
+    def become(name: str, of: Cluster = secured) -> None:
+        identity = identities.application(of, name)
+        authority.write(tmp_path / name, authority.of(of).files(identity))
+        monkeypatch.setenv(clients.IDENTITY, str(tmp_path / name))
+
+    return become
+
+
+def sent(cluster: Cluster, topic: str, seconds: float = 20, by: Producer | None = None) -> str:
+    """Why a record was not stored; "" where it was. `by`: a producer that is there already."""
+    told: list[KafkaError | None] = []
+    producer = by or connect.producer(cluster, {"acks": "all", "enable.idempotence": "true"})
+    try:
+        producer.produce(topic, b"1", on_delivery=lambda error, _: told.append(error))
+        producer.flush(seconds)
+    except KafkaException as error:
+        return str(error.args[0].name())
+    return "no answer" if not told else told[0].name() if told[0] else ""
