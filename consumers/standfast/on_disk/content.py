@@ -45,9 +45,22 @@ class Content:
         return -1
 
     def blank(self, begin: int, end: int) -> bool:
-        """Whether all bytes between are zeros."""
-        pieces = (self[at : min(at + WINDOW, end)] for at in range(begin, end, WINDOW))
-        return not any(piece.strip(b"\0") for piece in pieces)
+        """Whether all bytes between are zeros. A hole in the file is not read: ZooKeeper ends each
+        log with one of 64 MB, and begins another log at each start.
+        """
+        while (begin := self._written(begin)) < min(end, self._size):
+            piece = self[begin : min(begin + WINDOW, end)]
+            if piece != bytes(len(piece)):
+                return False
+            begin += WINDOW
+        return True
+
+    def _written(self, begin: int) -> int:
+        """The first byte from `begin` on that lies in no hole, as far as the file system says."""
+        try:
+            return os.lseek(self._file, begin, os.SEEK_DATA)
+        except OSError as error:
+            return self._size if error.errno == errno.ENXIO else begin
 
     def _read(self, begin: int, end: int) -> bytes:
         """At least up to `end`. What lies behind a bad sector is asked for when it is needed."""

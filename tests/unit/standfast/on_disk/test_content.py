@@ -75,3 +75,20 @@ def test_a_file_that_is_cut_short_meanwhile_is_an_error(path: Path) -> None:
         os.truncate(path, 100)
         with pytest.raises(OSError, match="cut short while it was read"):
             read[50:150]
+
+
+def test_a_hole_is_not_read_and_a_byte_behind_it_is(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    size, read, pread = 64 << 20, list[int](), os.pread
+    monkeypatch.setattr(
+        os, "pread", lambda file, most, at: read.append(most) or pread(file, most, at)
+    )
+    with (tmp_path / "log").open("w+b", buffering=0) as file:
+        file.write(b"ZKLG")
+        file.truncate(size)
+        assert Content(file).blank(4, size)
+        assert sum(read) < size / 10
+        os.pwrite(file.fileno(), b"x", size // 2)
+        assert Content(file).blank(4, size // 2)
+        assert not Content(file).blank(4, size // 2 + 1)
