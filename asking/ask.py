@@ -61,7 +61,9 @@ def everything(
         reached = threading.Event()
         direct = ask.begun(lambda: ask.servers(of, seconds, reached))
         there = bool(looks) and not reached.wait(min(DOUBT, seconds))
-        found |= (there and by_way_of(cluster, looks, of, until + LONGER)) or direct.result()
+        theirs = by_way_of(cluster, looks, of, until + LONGER) if there else {}
+        # Servers that were merely slow have answered by now.
+        found |= theirs if theirs and not reached.is_set() else direct.result()
     for name, look in looks.items():
         found.setdefault("machines", {})[name] = ask.answered(look, until, seconds)
     return found

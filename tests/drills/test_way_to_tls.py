@@ -1,4 +1,4 @@
-"""A plaintext cluster moves to TLS under a load: there, back, and there for good.
+"""A plaintext cluster moves to TLS under a load: half-way and back, and to the end.
 
 On a lab that is made anew for it: so it comes after the files that need the deployed one.
 """
@@ -23,32 +23,39 @@ LONGEST = 3600.0  # seconds for all stages, on a machine with much else to do
 pytestmark = [pytest.mark.drill, pytest.mark.timeout(2 * LONGEST)]
 
 
-def test_a_running_cluster_moves_to_tls_and_loses_no_record(
-    cluster: Cluster, plain: Path, tmp_path: Path, figure: Figure, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def secure(plain: Path, tmp_path: Path) -> Path:
+    """The inventory with TLS, of a cluster that runs without."""
     before = load(plain)
-    (folder := tmp_path / "secure").mkdir()
+    (folder := tmp_path / "secure").mkdir(mode=0o700)
     (folder / "password").write_text("correct-horse")
     old = {"old": {"reads": ["trades"], "password_file": str(folder / "password")}}
     wanted = {"security": {"authority": str(folder / "authority")}, "applications": old}
     staged(plain)
     same_port = fab(inventory_with(before, folder, **wanted), "secure")
     assert (same_port.code, "ports: {kafka: 9093}" in same_port.text) == (2, True), same_port.text
-    secure = inventory_with(before, folder, **wanted, ports__kafka=9093)
-    refused = deploy(secure)
-    assert (refused.code, "fab secure" in refused.text) == (1, True), refused.text
+    return inventory_with(before, folder, **wanted, ports__kafka=9093)
 
-    def killed_at(stage: int, *words: str) -> None:
-        with Running(secure, "secure", *words) as running:
-            running.says(f"^stage {stage}: ", LONGEST)
-            running.says("healthy after", LONGEST)
-        assert "fab secure" in fab(secure, "status").text
 
-    with flowing(before, "plaintext", LITTLE) as stream:
-        killed_at(5)
-        killed_at(3, "--back")
+def test_a_move_that_was_killed_goes_back_and_loses_no_record(
+    cluster: Cluster, plain: Path, secure: Path
+) -> None:
+    with flowing(load(plain), "back", LITTLE):
+        for stage, words in ((5, ["secure"]), (3, ["secure", "--back"])):
+            with Running(secure, *words) as running:
+                running.says(f"^stage {stage}: ", LONGEST)
+                running.says("healthy after", LONGEST)
+            assert "fab secure" in fab(secure, "status").text
         went_well(fab(secure, "secure", "--back", seconds=LONGEST))
-        assert deploy(plain).changes == 0
+    assert deploy(plain).changes == 0
+
+
+def test_a_running_cluster_moves_to_tls_and_loses_no_record(
+    cluster: Cluster, plain: Path, secure: Path, figure: Figure, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before, refused = load(plain), deploy(secure)
+    assert (refused.code, "fab secure" in refused.text) == (1, True), refused.text
+    with flowing(before, "plaintext", LITTLE) as stream:
         with stream.fault("fab secure"):
             done = went_well(fab(secure, "secure", seconds=LONGEST))
         figure("fab secure: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
@@ -56,7 +63,7 @@ def test_a_running_cluster_moves_to_tls_and_loses_no_record(
         early = fab(secure, "secure", "--close")
         assert (early.code, "port 9092 still serves" in early.text) == (1, True), early.text
     del stream.seen  # its clients are connected to the plaintext port
-    monkeypatch.setenv(clients.IDENTITY, str(folder / "authority/operator"))
+    monkeypatch.setenv(clients.IDENTITY, str(secure.parent / "authority/operator"))
     with flowing(load(secure), "tls", LITTLE) as stream:
         with stream.fault("fab secure --close"):
             went_well(fab(secure, "secure", "--close", seconds=LONGEST))
