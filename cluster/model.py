@@ -398,11 +398,10 @@ class Cluster:
         return {name: own.password_file for name, own in every if own.password_file}
 
     @property
-    def plain_passwords(self) -> list[Path]:
-        """The files on the controller that hold a password, and are not encrypted."""
-        sinks = [sink for sink in self.sinks.values() if isinstance(sink, PostgresqlSink)]
-        every: list[PostgresqlSink | Application] = [*sinks, *self.applications.values()]
-        return [own.password_file for own in every if own.password_file and not own.decrypt]
+    def secrets(self) -> dict[Path, bool]:
+        """The files on the controller that hold a password, and whether each is encrypted."""
+        every = [vars(own) for own in (*self.sinks.values(), *self.applications.values())]
+        return {of["password_file"]: bool(of["decrypt"]) for of in every if of.get("password_file")}
 
     @property
     def listeners(self) -> dict[str, int]:

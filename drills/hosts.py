@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import connect
+from cluster.files.difference import properties
 from cluster.files.layout import COLLECTOR
 from cluster.model import Cluster
 from cluster.roll.commands import tool
@@ -53,7 +54,7 @@ def units(cluster: Cluster, host: str, names: Iterable[str]) -> dict[str, Unit]:
     )
     found = []
     for block in text.strip().split("\n\n"):
-        values = dict(line.split("=", 1) for line in block.splitlines())
+        values = properties(block)
         found.append(Unit(int(values["MainPID"]), int(values["NRestarts"]), values["ActiveState"]))
     return dict(zip(names, found, strict=True))
 

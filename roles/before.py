@@ -73,8 +73,9 @@ def report() -> None:
     """Say what runs on something else than will be staged, and why: the roll makes it live."""
     if not _is_first():
         return
-    for path in filter(open_to_others, cluster().plain_passwords):
-        logger.warning(f"other users of this machine can read a password: chmod 600 {path}")
+    for path, encrypted in cluster().secrets.items():
+        if not encrypted and open_to_others(path):
+            logger.warning(f"other users of this machine can read a password: chmod 600 {path}")
     machines = _machines()
     due = steps(cluster(), _sets(machines), _snapshot(machines))
     stale = [step for step in due if step.kind != "apply" or step.changes]

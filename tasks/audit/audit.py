@@ -175,7 +175,7 @@ def moment(option: str, text: str) -> int | None:
 
 def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     """One collector's audit, by all hosts that keep a part of its sink."""
-    answers = printed(cluster, name, command(name, "audit", asked.options()))
+    answers = printed(cluster, name, command(cluster, name, "audit", asked.options()))
     for host, answer in answers.items():
         if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
             answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")
@@ -220,13 +220,13 @@ def sequences(cluster: Cluster, topic: str, feed: str, seconds: float = SECONDS)
     return found
 
 
-def command(name: str, what: str, options: str) -> str:
+def command(cluster: Cluster, name: str, what: str, options: str) -> str:
     """`standfast` on a host, as the collectors' own user: root would leave files beside the sink's
     that only root can open.
     """
     # In one arena the C library gives back what the client library's threads took: 110 MB in place
     # of 180 after a million records.
-    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if connect.cluster().tls else ""
+    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if cluster.tls else ""
     program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
     line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()
     return tool(line)

@@ -79,7 +79,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     good = True
     try:
         for name in names:
-            line = auditing.command(name, "refill", options)
+            line = auditing.command(cluster, name, "refill", options)
             for host, answer in auditing.printed(cluster, name, line).items():
                 if isinstance(answer, OSError):
                     well, said = False, f"{answer}; run it again, it goes on"
@@ -169,7 +169,7 @@ def bring(
     """One piece, by the collector's own program on a host. Raises OSError."""
     topic, number = place
     wanted = shlex.quote(json.dumps({topic: {str(number): part.pairs()}}))
-    line = auditing.command(name, "refill", f"--rate {rate:g} --offsets {wanted}")
+    line = auditing.command(cluster, name, "refill", f"--rate {rate:g} --offsets {wanted}")
     answer = json.loads(connect.run(cluster, host, line, SECONDS + len(part) / (rate or 1e9)))
     unfit = sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)
     return Brought(answer["stored"], answer["seen"], unfit)

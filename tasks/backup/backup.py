@@ -15,7 +15,7 @@ from typing import Any
 import connect
 import tasks
 from cluster.files.layout import SETS
-from cluster.model import Cluster, PostgresqlSink, Script
+from cluster.model import Cluster, Script
 from cluster.recovery.tree import CLUSTER, TOPICS
 from cluster.roll.commands import sh
 from cluster.sizes import show_size
@@ -93,8 +93,7 @@ def files(cluster: Cluster) -> dict[str, bytes]:
     OSError.
     """
     paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
-    paths += [s.password_file for s in cluster.sinks.values() if isinstance(s, PostgresqlSink)]
-    paths += cluster.password_files.values()
+    paths += cluster.secrets
     for script in cluster.consumers.values():
         if isinstance(script, Script):
             paths += [connect.ROOT / path for path in (*script.files, script.requirements) if path]

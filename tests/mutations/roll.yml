@@ -140,7 +140,7 @@ asking/ask.py:
   tests: [asking/test_ask]
   without:
     - why: Where the controller reaches no server, a machine that it reaches asks them.
-      text: found |= (there and by_way_of(cluster, looks, of, until + LONGER)) or direct.result()
+      text: found |= theirs if theirs and not reached.is_set() else direct.result()
       becomes: found |= direct.result()
     - why: A machine that does not answer in time is a complaint, never well.
       text: 'return complaint(str(error).removeprefix(f"{name}: "))'

@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from confluent_kafka import KafkaException
 
 import connect
+from cluster.files.layout import COLLECTOR
 from cluster.files.render import Artifacts
 from cluster.health.finding import Finding
 from cluster.model import Cluster, Collector, Host
@@ -148,7 +149,7 @@ def _ask(
     def tally(pair: tuple[Collector, Host]) -> None:
         consumer, host = pair
         tool = f"{artifacts.host.link}/bin/standfast"
-        config = f"/etc/standfast/{consumer.name}/current/collector.toml"
+        config = COLLECTOR.format(consumer.name)
         # As the consumers' user: root would leave files in the sink that they cannot write.
         command = f"runuser -u standfast -- {tool} tally {config} --canary {flight.token}"
         try:

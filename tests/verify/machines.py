@@ -13,11 +13,12 @@ from testinfra.host import Host as Remote
 
 import connect
 from asking import ask
-from cluster.files.layout import DATA
+from cluster.files.layout import STATE
 from cluster.files.render import Artifacts, FileSet
 from cluster.health.machines import MOST_OFF
 from cluster.model import Cluster, Collector, Host, Machine, Script
 from cluster.observed import look_at, snapshot
+from cluster.observed.look_at import PLACES
 from cluster.observed.seen import ClockSeen, MachineSeen
 
 SECONDS = 20  # for all that is asked of a machine at once
@@ -112,13 +113,13 @@ def clock(cluster: Cluster, machine: Machine) -> ClockSeen:
 
 def owners(cluster: Cluster, machine: Machine) -> dict[str, str]:
     """The data directories of a host or a witness, each with whom it belongs to."""
-    zookeeper = {f"/var/lib/zookeeper{tail}": "zookeeper" for tail in ("", "/data", "/log")}
+    zookeeper = dict.fromkeys(PLACES["zookeeper"], "zookeeper")
     if machine.name not in cluster.voters:
         zookeeper = {}
     if not isinstance(machine, Host):
         return zookeeper
-    kafka = dict.fromkeys(("/var/lib/kafka", DATA), "kafka")
-    consumers = {f"/var/lib/standfast/{name}": "standfast" for name in cluster.consumers}
+    kafka = dict.fromkeys(PLACES["kafka"], "kafka")
+    consumers = {f"{STATE}/{name}": "standfast" for name in cluster.consumers}
     return {**zookeeper, **kafka, **consumers}
 
 

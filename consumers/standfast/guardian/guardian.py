@@ -188,9 +188,7 @@ class Guardian:
             if record is None:
                 path.unlink(missing_ok=True)
             else:
-                partial = path.with_name(path.name + ".new")
-                partial.write_bytes(record.dump())
-                partial.replace(path)
+                textfile.write(path, record.dump().decode())
             self._shown = record
         except OSError as error:
             if self._saying.now("file", "unwritten"):

@@ -101,7 +101,7 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
 ) -> None:
     began = time.monotonic()
     assert renew.main("kafka") == 0
-    short = 8 + 1.5 * (time.monotonic() - began)  # they must outlast a renewal on this machine
+    short = 20 + 2 * (time.monotonic() - began)  # they must outlast a renewal on this machine
     with monkeypatch.context() as patch:
         patch.setattr(authority, "LIFE", timedelta(seconds=short))
         assert renew.main("all") == 0

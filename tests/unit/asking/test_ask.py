@@ -7,6 +7,7 @@ import io
 import json
 import shlex
 import socket
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -160,6 +161,27 @@ def test_a_healthy_cluster_is_healthy_though_only_ssh_reaches_it(
     assert found.state == "full"
     assert "this controller reaches neither Kafka (9092) nor ZooKeeper (2181)" in found.line
     assert "open ports 9092 and 2181 from here to every host" in found.next
+
+
+def test_servers_that_answer_late_are_in_reach(
+    monkeypatch: pytest.MonkeyPatch, closed: int
+) -> None:
+    doubted, answered = threading.Event(), threading.Event()
+
+    def late(_: object, __: float, reached: threading.Event) -> dict[str, Any]:
+        doubted.wait(20)
+        reached.set()
+        answered.set()
+        return {"voters": {}}
+
+    def inside(_: object) -> str:
+        doubted.set()
+        answered.wait(20)
+        return "{}"
+
+    monkeypatch.setattr(servers, "servers", late)
+    assert "by" not in by_ssh(monkeypatch, closed, inside)
+    assert doubted.is_set()
 
 
 def test_what_only_this_controller_does_not_reach_is_not_called_down(

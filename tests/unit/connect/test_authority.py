@@ -229,7 +229,7 @@ def test_a_command_may_decrypt_a_password(tmp_path: Path) -> None:
 
 
 def test_a_password_that_others_can_read_is_noticed(tmp_path: Path) -> None:
-    (file,) = loaded(tmp_path).plain_passwords
+    (file,) = loaded(tmp_path).secrets
     file.touch()
     for folder, mode, is_open in (
         (0o755, 0o644, True),
