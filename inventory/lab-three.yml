@@ -6,6 +6,7 @@ lab: three
 
 ssh: {user: ops, config: build/lab-three/ssh_config, known_hosts: build/lab-three/known_hosts}
 security: {authority: build/lab-three/authority}
+firewall: {controllers: [198.18.0.1], clients: [198.18.0.2]}
 
 promise: {retention_days: 7, outage_days: 7, bytes_per_day: 50MB, disk: 4GB}
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import NoReturn
 
@@ -20,12 +21,14 @@ from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import snapshot
 from cluster.roll import commands, gates
 from cluster.roll.due import Due
+from standfast import clients
 from tasks.roll.dynamic import Declined, alter, elect_preferred
 from tasks.roll.journal import Journal
 from tasks.roll.screen import QUICK, View
 
 GONE = 30.0  # seconds without an answer over SSH, after which a host is taken for dead
 EVERY = 1.0  # seconds between two looks
+KNOCKS = 4  # looks that are left out in a row while a server's port is closed
 READS = 3600.0  # seconds that a start gate may read; then its process has as long as any
 # Looks that must all be healthy.
 IN_A_ROW = {"zookeeper": 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
@@ -194,6 +197,20 @@ class Stepper:
                     raise Unwell(f"{step.name} was not well {within}", lacks)
                 raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)
             time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
+            if own:
+                self.listens(step)
+
+    def listens(self, step: Due) -> None:
+        """Wait until a server that starts has opened its port, for some looks' time at most.
+        A knock costs nothing, and a look takes CPU from the server.
+        """
+        ports, until = self.cluster.ports, time.monotonic() + KNOCKS * EVERY
+        port = {"kafka": ports.kafka, "zookeeper": ports.zookeeper}.get(step.service)
+        while port and time.monotonic() < until:
+            with suppress(OSError):
+                clients.connection(f"{self.cluster.nodes[step.host].address}:{port}", EVERY).close()
+                return
+            time.sleep(EVERY / 10)
 
     def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
         """Some `parts` of the cluster, and one machine: quick enough for every second."""
