@@ -181,6 +181,7 @@ class Lab:
             before = known.read_text()
             ssh.forget(self.plan, name)
             ssh.prepare(self.plan)
+            uplink.build(self.plan)  # it knows the hosts by their addresses
         try:
             self.boot(name)
         finally:
