@@ -6,12 +6,14 @@ meanwhile, the old one must not live on beside it, and no partition may count on
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
 from cluster.files.render import FileSet
 from cluster.health import servers as health
 from cluster.model import Cluster, Host
+from cluster.observed import in_use
 from cluster.observed.seen import MachineSeen, Partition, SetSeen, Snapshot, TopicsSeen
 from cluster.plan import last_stand
 from cluster.recovery.ensemble import Refused
@@ -64,6 +66,22 @@ def shut_out(sets: Mapping[str, Iterable[FileSet]], others: Mapping[str, Machine
         wanted.service == "firewall" and not is_staged(wanted, seen.sets.get("firewall", SetSeen()))
         for name, seen in others.items()
         for wanted in sets.get(name, ())
+    )
+
+
+def unknown(
+    address: str, sets: Mapping[str, Iterable[FileSet]], others: Mapping[str, MachineSeen]
+) -> bool:
+    """Whether a service of another machine runs on files that should name `address`, and do not."""
+
+    def names(files: Mapping[str, str]) -> bool:
+        return any(re.search(rf"\b{re.escape(address)}:", text) for text in files.values())
+
+    return any(
+        names(wanted.files) and not names(runs)
+        for name, seen in others.items()
+        for wanted in sets.get(name, ())
+        if (runs := in_use.files(seen, wanted.service))
     )
 
 

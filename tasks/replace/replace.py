@@ -151,8 +151,7 @@ class Replacement:
 
     def moved(self, seen: Snapshot) -> bool:
         """Whether the others know the machine under another address."""
-        others = {name: at for name, at in seen.voters.items() if name != self.name}
-        return any(health.membership(self.cluster, name, at) for name, at in others.items())
+        return decide.unknown(self.cluster.nodes[self.name].address, self.sets, seen.machines)
 
     # --- before anything is there ---
 

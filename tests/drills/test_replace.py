@@ -32,10 +32,11 @@ RATIO = 1.5  # target: the time that a gigabyte takes, in parts of what that all
 KILLS = 10  # of the command, and as many of the machine
 
 
-def replaced(lab: Lab, name: str) -> list[str]:
+def replaced(it: Ground, lab: Lab, name: str) -> list[str]:
     """Put a bare machine in a host's place; returns the words that replace it."""
     with outside():
         lab.replace(name)
+    it.flows()  # the others have taken over: while they elect, the command is refused
     key = Path(lab.plan.folder, "hostkeys", f"{name}.pub").read_text()
     return ["replace", name, "--off", f"--key={fingerprint(key)}"]
 
@@ -72,7 +73,7 @@ def test_a_destroyed_machine_is_replaced_by_one_command(
 ) -> None:
     name = whole.aims().get(what) or next(iter(cluster.witnesses))
     with whole.stream.fault(f"the disk of {name} is destroyed"):
-        words = replaced(lab, name)
+        words = replaced(whole, lab, name)
         done = went_well(fab(cluster.path, *words, seconds=LONGEST))
     figure(f"a destroyed machine ({what}) is replaced", done.seconds)
     again = went_well(fab(cluster.path, "replace", name))
@@ -87,13 +88,12 @@ def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     address = str(lab.plan.machine(name).address + 20)
     own = {"address": address, "fence": ["touch", str(fenced)]}
     moved = inventory_with(cluster, tmp_path, **{f"hosts__{name}": own})
-    words = [word for word in replaced(Lab.load(moved), name) if word != "--off"]
+    words = [word for word in replaced(whole, Lab.load(moved), name) if word != "--off"]
     done = went_well(fab(moved, *words, "--yes", seconds=LONGEST))
     assert fenced.exists()
     assert "has a new address" in done.text
     figure("a machine at a new address replaces another", done.seconds)
-    whole.flows()
-    went_well(fab(cluster.path, *replaced(lab, name), seconds=LONGEST))
+    went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
 
 
 def test_a_gigabyte_comes_as_fast_as_the_limit_allows(
@@ -102,7 +102,7 @@ def test_a_gigabyte_comes_as_fast_as_the_limit_allows(
     name = next(iter(cluster.hosts))
     with topic(cluster, "gigabyte", 3) as large:
         fill(cluster, large, 3, GIGABYTE)
-        done = went_well(fab(cluster.path, *replaced(lab, name), seconds=LONGEST))
+        done = went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
     took = re.search(r"copies are in sync \((\d+) s\)", done.text)
     assert took, done.text
     allowed = 2 * GIGABYTE / 3 / RATE  # one of the two that are left leads two of the partitions
@@ -115,7 +115,7 @@ def test_killed_at_random_instants_and_run_again_it_ends_well(
     """The command, and then the new machine: its power is cut."""
     chance = random.Random(7)
     name = next(iter(cluster.hosts))
-    words = replaced(lab, name)
+    words = replaced(whole, lab, name)
     usual = 120.0
     for number in range(2 * KILLS):
         after = chance.uniform(1, usual)
@@ -127,7 +127,7 @@ def test_killed_at_random_instants_and_run_again_it_ends_well(
             else:
                 if done.code == 0:  # it was done before its time: once more, from the beginning
                     usual = max(30.0, done.seconds)
-                    words = replaced(lab, name)
+                    words = replaced(whole, lab, name)
         if number >= KILLS:
             with outside():
                 lab.cut(name)

@@ -19,6 +19,7 @@ from cluster.replace.decide import (
     refusal,
     shut_out,
     smaller,
+    unknown,
 )
 from tests.unit.snapshots_base import LAB, answers, seen
 from tests.unit.verify_base import machine, set_seen, sets
@@ -138,3 +139,14 @@ def test_a_deploy_is_due_until_every_service_was_healthy_and_runs() -> None:
         assert not provisioned(replace(whole, sets={**whole.sets, "kafka": here}), wanted)
     down = {**whole.units, "kafka.service": {"ActiveState": "failed"}}
     assert not provisioned(replace(whole, units=down), wanted)
+
+
+@pytest.mark.parametrize("service", ["zookeeper", "collector"])
+def test_a_new_address_is_unknown_until_the_last_service_has_it(service: str) -> None:
+    """The voters may know it already: the command was interrupted, or the machine has no vote."""
+    old, new = LAB.hosts["kafka2"].address, "198.18.0.32"
+    (was,) = (one for one in sets("kafka1") if one.service == service)
+    now = replace(was, files={name: text.replace(old, new) for name, text in was.files.items()})
+    assert not unknown(old, {"kafka1": sets("kafka1")}, {"kafka1": machine()})
+    assert unknown(new, {"kafka1": [now]}, {"kafka1": machine()})
+    assert not unknown(new, {"kafka1": [now]}, {"kafka1": machine(sets={service: set_seen(now)})})
