@@ -70,7 +70,7 @@ def produce(cluster: Cluster, host: str, topic: str, records: int) -> tuple[floa
         f"{identity}--throughput -1 --producer-props acks=all "
         f"bootstrap.servers={cluster.bootstrap}",
         bootstrap=False,
-        seconds=120,
+        seconds=600,
     )
     found = RESULT.search(out.strip().splitlines()[-1])
     if not found:

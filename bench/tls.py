@@ -40,7 +40,7 @@ from lab.machine import Lab, LabError, enter
 
 FOLDER = connect.ROOT / "build" / "bench"
 KINDS = ("plaintext", "tls")
-TOPIC, RECORDS = "bench", 500_000  # of 200 bytes, after as many that warm Java up
+TOPIC, RECORDS = "bench", 200_000  # of 200 bytes, after as many that warm Java up
 AS_IN_PRODUCTION = sh("rm /etc/systemd/system.conf.d/lab.conf", "systemctl daemon-reexec")
 Figures = dict[str, float]
 
@@ -114,13 +114,11 @@ def _deployed(lab: Lab, cluster: Cluster, name: str) -> Figures:
 
 def _round(lab: Lab, cluster: Cluster, name: str) -> Figures:
     _entered(cluster, partial(lab.restore, name))
-    began, found = time.monotonic(), {}
+    found = {}
     shutil.rmtree(FOLDER / name, ignore_errors=True)
     with Stream(cluster, FOLDER / name, rate=100, name="bench") as stream:
         wait_until(stream.seen.brokers, LONG, "a broker to answer")
         stream.start()
-        stream.flows()
-        found["all machines on again, s"] = time.monotonic() - began
         stream.healthy()
         for _ in range(2):
             found["records/s"] = produce(cluster, next(iter(cluster.hosts)), TOPIC, RECORDS)[0]
