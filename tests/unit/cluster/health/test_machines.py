@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from asking import look
+from cluster.files.layout import DATA
 from cluster.health import machines as machine_health
 from cluster.health import services as service_health
 from cluster.health.finding import Finding
@@ -20,7 +21,6 @@ from tests.verify import machines
 KAFKA = next(s for s in sets("kafka1") if s.service == "kafka")
 ARCHIVE = next(s for s in sets("kafka1") if s.service == "archive")
 SYSCTL = next(s for s in sets("kafka1") if s.service == "base").files["sysctl.conf"]
-DATA = machines.DATA
 Question = Callable[[MachineSeen], list[Finding]]
 
 SERVICES: dict[str, Question] = {
