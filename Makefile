@@ -11,7 +11,7 @@ VENV := .venv/bin/
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  on-the-lab check push five drills unit mutations lint audit-deps parts bench bench-tls clean
+  check push five drills unit mutations lint audit-deps parts bench bench-tls clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -60,12 +60,9 @@ LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --d
 
 test: setup ## everything: lint, unit tests, and the real thing on a new lab
 	@$(VENV)python -m lab down
-	@$(MAKE) --no-print-directory -j --output-sync servers on-the-lab
+	@$(MAKE) --no-print-directory -j --output-sync lint unit servers lab-alone
+	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 	@$(VENV)python -m lab down
-
-# The servers on loopback mostly wait, and end beside the first deploy. With + make shows each line as it comes.
-on-the-lab: lint unit dist lab-alone
-	+@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 
 lab-alone: lab-up
 	@$(LAB_TESTS) --session-timeout 900 tests/lab/test_lab_faults.py
