@@ -16,10 +16,16 @@ if ! command -v "$java" >/dev/null; then
     exit 1
 fi
 
+# A tool lives for seconds: the serial collector and the first compiler start fastest. One that measures needs
+# the second compiler, which alone lets the processor encrypt.
+case $1 in
+    *Performance | *EndToEndLatency) usual=-XX:+UseSerialGC ;;
+    *) usual="-XX:+UseSerialGC -XX:TieredStopAtLevel=1" ;;
+esac
+
 set -- -cp "$home/libs/*${CLASSPATH:+:$CLASSPATH}" "$@"
 [ -n "${KAFKA_LOG4J_OPTS:-}" ] || set -- "-Dlog4j.configuration=file:$home/config/tools-log4j.properties" "$@"
-# A tool lives for seconds: the serial collector and the first compiler start fastest.
 # shellcheck disable=SC2086  # these hold several options each
 exec "$java" ${KAFKA_HEAP_OPTS:--Xmx256M} \
-    ${KAFKA_JVM_PERFORMANCE_OPTS:--XX:+UseSerialGC -XX:TieredStopAtLevel=1} \
+    ${KAFKA_JVM_PERFORMANCE_OPTS:-$usual} \
     ${KAFKA_LOG4J_OPTS:-} ${KAFKA_OPTS:-} "$@"

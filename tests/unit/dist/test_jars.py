@@ -128,6 +128,11 @@ def said(command: Path, *arguments: str, **environment: str) -> list[str]:
     return done.stdout.splitlines()
 
 
+def test_a_tool_that_measures_has_the_second_compiler(unpacked: Path) -> None:
+    assert "-XX:TieredStopAtLevel=1" in said(unpacked / "bin/kafka-topics.sh")
+    assert "-XX:TieredStopAtLevel=1" not in said(unpacked / "bin/kafka-producer-perf-test.sh")
+
+
 def test_a_launcher_runs_its_class_with_the_archives_own_jars(unpacked: Path) -> None:
     words = said(unpacked / "bin/kafka-topics.sh", "--list", "two words")
     assert words[0] == "-Xmx256M"
