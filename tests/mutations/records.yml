@@ -138,6 +138,12 @@ consumers/standfast/sinks/postgresql.py:
     - why: What is committed is on the database's disk.
       text: synchronous_commit=on
       becomes: synchronous_commit=off
+    - why: COPY writes no number into a column that would misread it.
+      text: cursor.description or ()] != TYPES
+      becomes: cursor.description or ()] == []
+    - why: What COPY does not take is no dead letter for that.
+      text: self._execute("ROLLBACK TO copying", ())
+      becomes: raise
     - why: A good batch that met a deadlock is judged again.
       text: return Raced(said)
       becomes: return Refused(said)

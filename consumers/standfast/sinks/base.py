@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from standfast.errors import UserError
 from standfast.sinks import schema
 from standfast.sinks.judging import Content, Number, Written, judge
-from standfast.sinks.rows import NOTHING, Row, canary, columns, dead_letter
+from standfast.sinks.rows import NOTHING, Records, Row, canary, columns, dead_letter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -93,7 +93,7 @@ class Sink(ABC):
     def _execute(self, query: str, parameters: Sequence[Any]) -> list[Row]: ...
 
     @abstractmethod
-    def _insert(self, query: str, rows: list[Row]) -> int:
+    def _insert(self, query: str, rows: list[Row] | Records) -> int:
         """Run an INSERT or DELETE for each row; how many rows there were."""
 
     @abstractmethod
@@ -244,7 +244,7 @@ class Sink(ABC):
     def _store(self, records: list[Record], canaries: list[Record]) -> Written:
         now = _now()
         judged = judge(records, self._hashes(records), self._numbers(records))
-        rows = [(*columns(r), now, self.host, repeat) for r, repeat in judged.rows]
+        rows = Records(judged.rows, now, self.host)
         if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows):
             # A zombie of a takeover: it and its heir read the same records for a moment.
             raise Raced("another collector is writing the same records")
@@ -256,12 +256,12 @@ class Sink(ABC):
         return judged.written
 
     def _hashes(self, records: list[Record]) -> dict[Key, bytes]:
-        spans: dict[tuple[str, int], tuple[int, int]] = {}
+        wanted: dict[tuple[str, int], list[int]] = {}
         for r in records:
-            first, last = spans.get((r.topic_id, r.partition), (r.offset, r.offset))
-            spans[r.topic_id, r.partition] = min(first, r.offset), max(last, r.offset)
+            wanted.setdefault((r.topic_id, r.partition), []).append(r.offset)
         found: dict[Key, bytes] = {}
-        for (topic_id, partition), span in spans.items():
+        for (topic_id, partition), offsets in wanted.items():
+            span = min(offsets), max(offsets)
             for offset, digest in self._execute(schema.HASHES, (topic_id, partition, *span)):
                 found[topic_id, partition, offset] = digest
         return found

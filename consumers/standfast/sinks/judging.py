@@ -48,14 +48,14 @@ def judge(
     result = Judged()
     written = result.written
     for record in batch:
-        there = stored.get(record.id)
+        there = stored.get(key := record.id)
         if there is not None:
             if bytes(there) == record.sha256:
                 written.seen += 1
             else:
                 written.conflicts.append(record)
             continue
-        stored[record.id] = record.sha256
+        stored[key] = record.sha256
         repeat = 0
         if record.feed is not None and record.sequence is not None:
             content = (record.key, record.value)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     import psycopg
 
-    from standfast.sinks.rows import Row
+    from standfast.sinks.rows import Records, Row
 
 BOUND = 4.0  # seconds for one transaction: well under the watchdog's ten
 # A machine that dies without a word leaves its transaction open, and its records locked: the server
@@ -27,7 +27,15 @@ LET_GO = (
     "-c tcp_keepalives_idle=2 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3 "
     f"-c tcp_user_timeout={int(BOUND * 1000)} -c idle_in_transaction_session_timeout=10s"
 )
+COPY_FROM = 50  # records; fewer are not worth the round trips that COPY adds
+TEXT, INT, BYTES = 25, 20, 17  # PostgreSQL's numbers of the types; below, those of schema.RECORD
+TYPES = [TEXT, TEXT, INT, INT, BYTES, BYTES, TEXT, INT, INT, TEXT, INT, BYTES, INT, TEXT, INT]
 MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at once
+# One look into the index for each number. With `sequence = ANY (…)`, and a feed that its statistics
+# do not know yet, the planner reads all records of that feed for each batch. LIMIT forbids that.
+FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
+    SELECT sequence, key, value FROM records
+    WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
 
 
 class PostgresSink(Sink):
@@ -90,9 +98,9 @@ class PostgresSink(Sink):
             tcp_user_timeout=int(BOUND * 1000),
             application_name=f"standfast {self.consumer} {self.host}",
             # No sequential scans: new tables have no statistics, and a look-up of a batch
-            # would read the whole table until the first ANALYZE.
+            # would read the whole table until the first ANALYZE. No query is worth compiling.
             options=f"-c statement_timeout={int(seconds * 1000)} "
-            f"-c synchronous_commit=on -c enable_seqscan=off {LET_GO}",
+            f"-c synchronous_commit=on -c enable_seqscan=off -c jit=off {LET_GO}",
         )
 
     def _has_tables(self) -> bool:
@@ -187,23 +195,42 @@ class PostgresSink(Sink):
         cursor = self._connection.execute(_numbered(query), parameters)
         return cursor.fetchall() if cursor.description else []
 
-    def _insert(self, query: str, rows: list[Row]) -> int:
+    def _insert(self, query: str, rows: list[Row] | Records) -> int:
         assert self._connection is not None
         with self._connection.cursor() as cursor:
-            cursor.executemany(_numbered(query), rows)  # libpq's pipeline: one round trip
+            many = query == schema.INSERT_RECORD and len(rows) >= COPY_FROM
+            if not (many and self._copied(cursor, rows)):
+                cursor.executemany(_numbered(query), rows)  # libpq's pipeline: one round trip
             return cursor.rowcount
+
+    def _copied(self, cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
+        """Whether COPY took the records. Where it did not, none is stored, and INSERT has the last
+        word: COPY fails at a key that another collector has just stored, and at row security.
+        """
+        import psycopg
+
+        # A binary row would be misread where somebody gave a column another type.
+        cursor.execute(f"SELECT {schema.RECORD} FROM records LIMIT 0")
+        if [column.type_code for column in cursor.description or ()] != TYPES:
+            return False
+        self._execute("SAVEPOINT copying", ())
+        try:
+            with cursor.copy(f"COPY records ({schema.RECORD}) FROM STDIN (FORMAT binary)") as copy:
+                copy.set_types(TYPES)
+                for row in rows:
+                    copy.write_row(row)
+        except psycopg.OperationalError:
+            raise  # the server's trouble: INSERT would meet the same
+        except psycopg.DatabaseError:
+            self._execute("ROLLBACK TO copying", ())
+            return False
+        return True
 
     def _first_of_feed(
         self, feed: str, topic: str, sequences: list[int]
     ) -> Iterable[tuple[int, bytes | None, bytes | None]]:
-        return [
-            (sequence, key, value)
-            for sequence, key, value in self._execute(
-                "SELECT sequence, key, value FROM records WHERE feed = ? AND topic = ? "
-                "AND repeat = 0 AND sequence = ANY(?::bigint[])",
-                (feed, topic, sequences),
-            )
-        ]
+        array = f"{{{','.join(map(str, sequences))}}}"  # of a list the driver would weigh each one
+        return self._execute(FIRST_OF_FEED, (array, feed, topic))
 
     def _failure(self, error: Exception) -> Exception:
         import psycopg

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from standfast.records import headers_json
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from standfast.records import Record
 
 Row = tuple[Any, ...]
@@ -15,9 +18,27 @@ NOTHING = (None, None, "[]", None, None, b"")  # the least that a record can be:
 
 def columns(r: Record) -> Row:
     """The columns that the tables `records` and `conflicts` have in common."""
-    place = (r.topic_id, r.topic, r.partition, r.offset)
-    origin = (r.timestamp_ms, r.event_time, r.feed, r.sequence, r.sha256)
-    return (*place, r.key, r.value, headers_json(r.headers), *origin)
+    return (
+        r.topic_id, r.topic, r.partition, r.offset, r.key, r.value, headers_json(r.headers),
+        r.timestamp_ms, r.event_time, r.feed, r.sequence, r.sha256,
+    )  # fmt: skip
+
+
+@dataclass(slots=True)
+class Records:
+    """Rows of `records` from (record, repeat), each made when it is asked for: a database works on
+    the first ones meanwhile. `now` in Unix ms.
+    """
+
+    judged: list[tuple[Record, int]]
+    now: int
+    host: str
+
+    def __len__(self) -> int:
+        return len(self.judged)
+
+    def __iter__(self) -> Iterator[Row]:
+        return ((*columns(r), self.now, self.host, repeat) for r, repeat in self.judged)
 
 
 def dead_letter(r: Record, reason: str, now: int, host: str, whole: bool) -> Row:

@@ -92,8 +92,9 @@ FROM_VERSION_1 = (
 # Each record once, also where a feed that resumed sent it twice: what applications read.
 EVENTS = "SELECT * FROM records WHERE repeat <> 1"
 
-INSERT_RECORD = """INSERT INTO records (topic_id, topic, partition, "offset", key, value, headers,
-    timestamp_ms, event_time, feed, sequence, sha256, stored_at, host, repeat)
+RECORD = """topic_id, topic, partition, "offset", key, value, headers,
+    timestamp_ms, event_time, feed, sequence, sha256, stored_at, host, repeat"""
+INSERT_RECORD = f"""INSERT INTO records ({RECORD})
     VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING"""
 INSERT_CONFLICT = """INSERT INTO conflicts (topic_id, topic, partition, "offset", key, value,
     headers, timestamp_ms, event_time, feed, sequence, sha256, stored_at, host)

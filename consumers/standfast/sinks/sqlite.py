@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
     from pathlib import Path
 
-    from standfast.sinks.rows import Row
+    from standfast.sinks.rows import Records, Row
 
 
 class SqliteSink(Sink):
@@ -110,7 +110,7 @@ class SqliteSink(Sink):
         assert self._connection is not None
         return self._connection.execute(query, parameters).fetchall()
 
-    def _insert(self, query: str, rows: list[Row]) -> int:
+    def _insert(self, query: str, rows: list[Row] | Records) -> int:
         assert self._connection is not None
         return self._connection.executemany(query, rows).rowcount
 

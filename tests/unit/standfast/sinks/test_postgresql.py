@@ -11,6 +11,7 @@ import tempfile
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,7 @@ from cluster.files import readback
 from standfast.__main__ import main
 from standfast.collect.try_sink import attempt
 from standfast.errors import Failure
+from standfast.records import Record
 from standfast.sinks import postgresql, schema
 from standfast.sinks.base import Raced, Refused, TooSlow, Unavailable
 from standfast.sinks.judging import Written
@@ -162,15 +164,75 @@ def test_a_stored_batch_is_on_the_disk_whatever_the_databases_default(database: 
     sink.close()
 
 
-def test_two_collectors_that_write_the_same_record_store_it_once(
+MANY = [record(n, b"%d" % n, n) for n in range(1, postgresql.COPY_FROM + 1)]
+HOW = "ALTER TABLE records ADD COLUMN how TEXT DEFAULT split_part(current_query(), ' ', 1)"
+
+
+def test_many_records_are_copied_and_are_the_rows_that_insert_makes(
     sink: PostgresSink, database: Connect
+) -> None:
+    changed(database, HOW)
+    odd = [
+        record(100, bytes(range(256)), key=None, headers=[("é\t\\", b"\xff"), ("\0", None)]),
+        record(2**63 - 1, b"", 2**63 - 1, timestamp_ms=None, event_time=0),
+    ]
+    read = f'SELECT how, {schema.RECORD.replace("stored_at,", "")} FROM records WHERE "offset" > 99'
+    sink.write(odd)
+    inserted = sink._execute(read, ())
+    changed(database, "TRUNCATE records")
+    assert sink.write(MANY + odd).new == len(MANY) + 2
+    assert [row[0] for row in inserted] == ["INSERT"] * 2
+    assert sink._execute(read, ()) == [("COPY", *row[1:]) for row in inserted]
+
+
+def test_among_many_a_bad_record_stores_none_and_what_comes_twice_counts_once(
+    sink: PostgresSink, database: Connect
+) -> None:
+    changed(database, "ALTER TABLE records ADD CONSTRAINT odd CHECK (value <> 'secret')")
+    with pytest.raises(Refused, match=r'"odd"$'):
+        sink.write([*MANY, record(99, b"secret")])
+    assert sink.write(MANY + MANY) == Written(new=len(MANY), seen=len(MANY))
+    sent_again = [replace(r, offset=r.offset + 1000) for r in MANY]
+    assert sink.write(MANY + sent_again) == Written(len(MANY), len(MANY), repeats=len(MANY))
+    assert sink._execute("SELECT count(*) FROM events", ()) == [(len(MANY) + 1,)]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "DROP VIEW events; ALTER TABLE records ALTER timestamp_ms TYPE float8",
+        "ALTER TABLE records ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON records USING (true)",
+    ],
+)
+def test_a_table_that_copy_does_not_fit_gets_its_records_all_the_same(
+    sink: PostgresSink, database: Connect, change: str
+) -> None:
+    changed(database, f"{change}; GRANT ALL ON records TO PUBLIC")
+    sink._execute("SET ROLE pg_monitor", ())  # row security does not hold for a superuser
+    assert sink.write(MANY).new == len(MANY)
+    assert sink._execute("SELECT sum(timestamp_ms) FROM records", ()) == [(len(MANY) + 1,)]
+
+
+def test_a_batch_does_not_read_what_its_feed_sent_before(sink: PostgresSink) -> None:
+    sink.write([record(n, b"v", n) for n in range(1, 2000)])
+    read = """SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables
+        WHERE relname = 'records'"""
+    sink._begin()
+    before = sink._execute(read, ())[0][0]
+    sink._store([record(n, b"v", n) for n in range(2000, 3000)], [])
+    assert sink._execute(read, ())[0][0] - before < 10
+
+
+@pytest.mark.parametrize("more", [[], MANY[1:]], ids=["INSERT", "COPY"])
+def test_two_collectors_that_write_the_same_record_store_it_once(
+    sink: PostgresSink, database: Connect, more: list[Record]
 ) -> None:
     other = PostgresSink(database, "archive", "kafka2")
     other.open()
     other._begin()
     other._store([record(1)], [])
     written: list[Written] = []
-    heir = threading.Thread(target=lambda: written.append(sink.write([record(1)])))
+    heir = threading.Thread(target=lambda: written.append(sink.write([record(1), *more])))
     heir.start()
     waits = "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
     with psycopg.connect(**database, autocommit=True) as watch:
@@ -178,7 +240,7 @@ def test_two_collectors_that_write_the_same_record_store_it_once(
             assert heir.is_alive(), "it did not wait for the other's transaction"
     other._commit()
     heir.join(60)
-    assert [(w.new, w.seen) for w in written] == [(0, 1)]
+    assert [(w.new, w.seen) for w in written] == [(len(more), 1)]
     other.close()
 
 
