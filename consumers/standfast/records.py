@@ -6,7 +6,9 @@ import base64
 import json
 from dataclasses import dataclass, replace
 from hashlib import sha256
+from json.encoder import encode_basestring_ascii as quoted
 from operator import methodcaller
+from struct import Struct
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -27,6 +29,7 @@ LETTER = tuple(
 )
 VALUE_LEFT_OUT = f"{DEAD}value-left-out"
 _HEADERS = methodcaller("headers")
+_LENGTH = Struct(">Q").pack
 Place = tuple[str, int]  # topic, partition
 LARGEST = 2**63 - 1
 LONGEST_FEED = 200  # characters of a feed's id
@@ -117,17 +120,22 @@ def of_feed(messages: Iterable[Message], feed: str) -> Iterator[tuple[Message, i
 
 def content_hash(key: bytes | None, value: bytes | None, headers: Headers) -> bytes:
     """SHA-256 over key, value and headers, each with its length: no two contents read alike."""
-    digest = sha256()
-    for part in (key, value):
-        digest.update(_measured(part))
+    parts = [key, value]
     for name, content in headers:
-        digest.update(_measured(name.encode("utf-8", "surrogateescape")) + _measured(content))
-    return digest.digest()
+        parts += name.encode("utf-8", "surrogateescape"), content
+    measured = [b"\xff" * 8 if part is None else _LENGTH(len(part)) + part for part in parts]
+    return sha256(b"".join(measured)).digest()
 
 
 def headers_json(headers: Headers) -> str:
     """[[name, text], …] in ASCII; bytes that are no UTF-8 text stand as {"base64": …}."""
-    return json.dumps([[name, readable(value)] for name, value in headers])
+    try:  # nearly all are text: json.dumps takes several times as long for the same
+        pairs = [
+            f"[{quoted(n)}, {'null' if v is None else quoted(v.decode())}]" for n, v in headers
+        ]
+    except UnicodeDecodeError:
+        return json.dumps([[name, readable(value)] for name, value in headers])
+    return f"[{', '.join(pairs)}]"
 
 
 def unfit(record: Record, max_bytes: int, form: str | None) -> str | None:
@@ -135,7 +143,8 @@ def unfit(record: Record, max_bytes: int, form: str | None) -> str | None:
     if record.fault:
         return record.fault
     size = len(record.key or b"") + len(record.value or b"")
-    size += sum(len(name) + len(value or b"") for name, value in record.headers)
+    for name, value in record.headers:
+        size += len(name) + len(value or b"")
     if size > max_bytes:
         return f"too large: {size} bytes, max_record_bytes is {max_bytes}"
     if form == "json":
@@ -181,10 +190,6 @@ def unburied(letter: Record) -> Record | None:
         headers=headers,
         sha256=content_hash(letter.key, letter.value, headers),
     )
-
-
-def _measured(part: bytes | None) -> bytes:
-    return b"\xff" * 8 if part is None else len(part).to_bytes(8, "big") + part
 
 
 def readable(value: bytes | None) -> object:

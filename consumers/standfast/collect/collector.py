@@ -6,6 +6,7 @@ any instant makes a batch be read again, and the sink leaves out what it holds.
 
 from __future__ import annotations
 
+import gc
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -68,6 +69,7 @@ def run(args: argparse.Namespace) -> int:
         )
         stop.wait(2 * session, watchdog, "staying away after a crash loop")
     if not stop:
+        gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
         strangers.watch(config.bootstrap, config.group, config.name)
         Collector(config, stop, watchdog, starts).run()
     starts.progress()  # stopped because it was asked to

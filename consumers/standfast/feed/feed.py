@@ -14,6 +14,7 @@ import secrets
 import threading
 import time
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -168,7 +169,7 @@ class Feed:
                 record.value,
                 record.key,
                 headers=record.headers,
-                on_delivery=lambda error, sent: self._delivered(number, record, error, sent),
+                on_delivery=partial(self._delivered, number, record),
             )
         except BaseException:
             del self._flying[number]

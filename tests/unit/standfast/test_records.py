@@ -1,6 +1,8 @@
 """What is kept of a message, and how contents are told apart."""
 
+import json
 from dataclasses import replace
+from hashlib import sha256
 
 import pytest
 from confluent_kafka import Message
@@ -103,3 +105,12 @@ def test_a_dead_letter_says_why_and_from_where_and_keeps_the_headers() -> None:
         ("standfast-dead-timestamp", b"5"),
         ("mine", b"1"),
     ]
+
+
+def test_hash_and_headers_stay_what_the_sinks_hold_already() -> None:
+    measured = b"\xff" * 8 + bytes(7) + b"\2ab" + bytes(7) + b"\1n" + bytes(8)
+    assert content_hash(None, b"ab", [("n", b"")]) == sha256(measured).digest()
+    text = 'é"\\\0\n😀'
+    headers: Headers = [(text, text.encode()), ("a", None), ("", b"")]
+    assert headers_json(headers) == json.dumps([[text, text], ["a", None], ["", ""]])
+    assert headers_json([]) == "[]"
