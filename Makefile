@@ -11,7 +11,7 @@ VENV := .venv/bin/
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  check push five drills unit mutations lint audit-deps parts bench bench-tls clean
+  check push five drills unit mutations lint audit-deps parts bench bench-intake bench-store bench-rest bench-tls clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -109,11 +109,20 @@ audit-deps: setup build/tools/.whole ## has a Python package that is installed a
 parts: setup build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m dist.parts
 
-bench: setup ## on the lab: what flushing each record costs, how long an audit of a million takes
-	@$(VENV)python -m bench.flush
-	@$(VENV)python -m bench.missed
+bench: bench-intake bench-store ## those two; then it deploys the lab for bench-rest and an audit of a million
+	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
+	@INVENTORY=inventory/lab.yml $(VENV)python -m bench.missed
 
-bench-tls: dist build/lab/postgresql.password ## what TLS costs in throughput, pauses and a deploy; makes the lab anew
+bench-intake: dist ## records a second and their latency: TLS, flushing, the feed, settings; best with no lab up
+	@$(VENV)python -m bench.intake
+
+bench-store: dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
+	@$(VENV)python -m bench.store
+
+bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
+	@$(VENV)python -m bench.rest
+
+bench-tls: dist build/lab/postgresql.password ## what TLS costs in pauses and a deploy; makes the lab anew
 	@$(VENV)python -m bench.tls
 
 clean: lab-down ## remove what was built, the caches too

@@ -8,7 +8,7 @@ import os
 import shutil
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -29,12 +29,12 @@ MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 PATIENCE = 60.0  # seconds, on a machine with much else to do
 
 
-def local(cluster: Cluster) -> Cluster:
-    """`cluster` with addresses that no other test of this machine has."""
+def local(cluster: Cluster, number: int = 0) -> Cluster:
+    """`cluster` with addresses that no other test of this machine has, nor another `number`."""
     network = f"127.{os.getpid() // 250 % 250 + 1}.{os.getpid() % 250}"
 
     def moved(address: str) -> str:
-        return f"{network}.{address.rpartition('.')[2]}"
+        return f"{network}.{int(address.rpartition('.')[2]) + 20 * number}"
 
     return replace(
         cluster,
@@ -97,16 +97,22 @@ class Servers(Ensemble):
         """A broker's log."""
         return self.folder / f"broker-{host}" / "data"
 
-    def broker(self, cluster: Cluster, host: str) -> None:
-        """Start a broker."""
+    def broker(
+        self,
+        cluster: Cluster,
+        host: str,
+        java: Sequence[str] = (*QUICK, "-Xmx256M"),
+        only: Collection[str] = (),
+    ) -> None:
+        """Start a broker with these options of Java; `only`: all other settings are Kafka's own."""
         home = self.data(host).parent
         home.mkdir(exist_ok=True)
         rows = broker_settings(cluster, cluster.hosts[host])
-        text = "".join(f"{row.name}={row.value}\n" for row in rows)
+        text = "".join(f"{row.name}={row.value}\n" for row in rows if not only or row.name in only)
         text = self._identified(cluster, host, text.replace(DATA, str(self.data(host))))
         (home / "server.properties").write_text(text)
         log4j = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"
-        command = ["java", *QUICK, "-Xmx256M", log4j, "-cp", f"{self.folder}/kafka/libs/*"]
+        command = ["java", *java, log4j, "-cp", f"{self.folder}/kafka/libs/*"]
         with (home / "out").open("ab") as out:
             self.running[home.name] = subprocess.Popen(
                 [*command, "kafka.Kafka", str(home / "server.properties")],

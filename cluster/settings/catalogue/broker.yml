@@ -66,8 +66,8 @@ sections:
         reason: >-
           By itself Kafka does not wait for the disk before it acknowledges. With 1, leader and
           followers flush first, so the power may go on all three machines at once
-          (log.flush.interval.ms does not do this). It costs throughput; `make bench` says how much
-          on your disks.
+          (log.flush.interval.ms does not do this). It costs throughput; `make bench-intake` says how
+          much on the disk of the machine that runs it.
         safe: {equals: 1, why: "what was acknowledged but not yet on disk is gone when the power goes on all machines at once"}
       - name: offsets.topic.replication.factor
         value: "{replication}"
