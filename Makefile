@@ -11,7 +11,8 @@ VENV := .venv/bin/
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  check push five drills unit mutations lint audit-deps parts bench bench-intake bench-store bench-rest bench-tls clean
+  check push pages quiet five drills unit mutations lint audit-deps parts clean \
+  bench bench-intake bench-store bench-metrics bench-rest bench-tls
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -67,7 +68,18 @@ test: setup ## everything: lint, unit tests, and the real thing on a new lab
 lab-alone: lab-up
 	@$(LAB_TESTS) --session-timeout 900 tests/lab/test_lab_faults.py
 
-servers: dist ## ZooKeeper and Kafka on loopback, without a lab: TLS, voters that move
+# Out of Debian's package, which is not installed: that would start a Prometheus on this machine.
+build/promtool: | tools
+	@mkdir -p $@.d && cd $@.d && get() { apt-get -qq download promtool || apt-get -qq download prometheus; } \
+	  && { get 2>/dev/null || { apt-get -qq update && get; }; } \
+	  && dpkg-deb --fsys-tarfile *.deb | tar -x ./usr/bin/promtool
+	@mv $@.d/usr/bin/promtool $@ && rm -r $@.d
+
+pages: setup ## the cluster's page in Chromium: five states, three widths, light and dark; pictures in build/pages
+	@sh setup.sh chromium
+	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
+
+servers: dist build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
 	@$(LAB_TESTS) --session-timeout 900 -m "not drill" tests/servers
 
 check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.py, or T="… -k kill_9"
@@ -77,9 +89,12 @@ push: setup ## consumers/standfast onto the lab's hosts as it is here, and its s
 	@$(VENV)python -m drills.push
 
 # Hypothesis looks for new cases here; above it tries the same ones each time.
-test-long: dist lab-up ## what `make test` leaves out: hours more, on the lab that is there
+test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the lab that is there
 	@$(VENV)pytest -q -n 4 --timeout 600 -m hypothesis tests/unit
-	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers tests/lab tests/drills
+	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers tests/lab tests/drills --ignore tests/servers/monitoring
+
+quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
+	@$(VENV)python -m drills.quiet
 
 five: dist ## five brokers of which any two die, on a lab of their own
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m lab up
@@ -109,7 +124,7 @@ audit-deps: setup build/tools/.whole ## has a Python package that is installed a
 parts: setup build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m dist.parts
 
-bench: bench-intake bench-store ## those two; then it deploys the lab for bench-rest and an audit of a million
+bench: bench-intake bench-store bench-metrics ## those three; then it deploys the lab for bench-rest and an audit of a million
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
 	@INVENTORY=inventory/lab.yml $(VENV)python -m bench.missed
 
@@ -118,6 +133,9 @@ bench-intake: dist ## records a second and their latency: TLS, flushing, the fee
 
 bench-store: dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
 	@$(VENV)python -m bench.store
+
+bench-metrics: dist ## what the JMX agent costs: throughput with and without, a scrape at 5,000 partitions
+	@$(VENV)python -m bench.metrics
 
 bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
 	@$(VENV)python -m bench.rest

@@ -20,6 +20,8 @@ from roles import (
     guardian,
     identity,
     kafka,
+    metrics,
+    monitor,
     postgresql,
     probe,
     sets,
@@ -35,20 +37,24 @@ if "kafka" in host.groups:
     kafka.hold_disk_against_inventory()
 if "node" in host.groups:  # the hosts and the witnesses
     before.refuse()
-    firewall.refuse()
     before.report()
+if "monitor" in host.groups:
+    monitor.refuse()
+managed = "node" in host.groups or "monitor" in host.groups
+if managed:
+    firewall.refuse()
     identity.forget()
 
 base.install()
 base.configure()
 
-if "node" in host.groups:
+if managed:
     firewall.configure()
 
 if "database" in host.groups:
     postgresql.configure()
 
-if "node" in host.groups:
+if managed:
     archives.install()
     sets.configure()
     identity.configure()
@@ -60,9 +66,13 @@ if "zookeeper" in host.groups:
 if "node" in host.groups:
     probe.start()
     alert.start()
+    metrics.start()
 
 if "kafka" in host.groups:
     kafka.start()
     topics.start()
     guardian.start()
     consumers.start()
+
+if connect.cluster().monitors:
+    monitor.start()

@@ -6,6 +6,10 @@ fab reboot      reboot a machine, or all, one after the other, behind the roll's
 fab prune       remove old sets and archives, and what was put aside, which it shows first
 fab patch       Debian's packages on one machine after the other, with the restarts that they need
 fab status      how the cluster is, and what to do next; changes nothing
+fab page        the same and its history as a page for a browser
+fab timeline    who did what, what failed and what recovered
+fab support     one archive of all that for whoever is asked for help, without secrets
+fab scrape-config  what a Prometheus of your own needs
 fab audit       is each record of the log in the sinks? changes nothing
 fab refill      bring what the sinks lack from the log; --into: its records into a file or a topic
 fab add         a machine that the inventory names becomes a broker, with its share of the copies
@@ -33,7 +37,7 @@ import sys
 from fabric import Connection, task
 from invoke import Collection
 
-from tasks import arguments
+from tasks import arguments, interruptible
 
 # For tasks/arguments.py, which tells all that the task starts of it.
 WITHOUT = {"without": "machines that are down for days, and left out: --without=kafka2,kafka3"}
@@ -107,6 +111,51 @@ def status(_: Connection, json: bool = False, watch: bool = False) -> None:
     from tasks.status import status
 
     sys.exit(status.main(as_json=json, watch=watch))
+
+
+SINCE = "from when on: 2026-11-24T02:00, or 30m, 2h, 3d ago"
+
+
+@task(
+    help={
+        "since": f"{SINCE} (default: 1d)",
+        "into": "the file (default: build/CLUSTER.html)",
+        "serve": "write no file: serve it live to this machine's browser, until Ctrl-C",
+    }
+)
+def page(_: Connection, since: str = "1d", into: str = "", serve: bool = False) -> None:
+    """The ladder, the machines, the stream and what happened, as one HTML file."""
+    from tasks.monitoring import page
+
+    with interruptible("page"):
+        sys.exit(page.serve() if serve else page.main(since, into))
+
+
+@task(help={"since": f"{SINCE} (default: 2h)", "json": "print one JSON object"})
+def timeline(_: Connection, since: str = "2h", json: bool = False) -> None:
+    """What happened, on all machines in one list. Ends with 1 where one could not be read."""
+    from tasks.monitoring import timeline
+
+    with interruptible("timeline"):
+        sys.exit(timeline.main(since, json))
+
+
+@task(help={"since": f"{SINCE} (default: 1d)", "into": "the file (default: in build/)"})
+def support(_: Connection, since: str = "1d", into: str = "") -> None:
+    """One archive of status, timeline, journals and settings, with the secrets taken out."""
+    from tasks.monitoring import support
+
+    with interruptible("support"):
+        sys.exit(support.main(since, into))
+
+
+@task(name="scrape-config", help={"rules": "print the file of alert rules instead"})
+def scrape_config(_: Connection, rules: bool = False) -> None:
+    """Print what a Prometheus of your own needs for this cluster."""
+    from tasks.monitoring import scrape_config
+
+    with interruptible("scrape-config"):
+        sys.exit(scrape_config.main(rules))
 
 
 WHICH = {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what this machine lacks to build the archives and to run the lab: Debian's packages, by apt.
-# Usage: sh setup.sh          (`make setup` calls it)
+# Usage: sh setup.sh [PACKAGE]     (`make setup` calls it; PACKAGE is one more, with a command of its name)
 set -eu
 
 say() { echo "standfast: $*" >&2; }
@@ -23,6 +23,7 @@ openssl openssl
 mvn maven
 java default-jre-headless
 python3 python3
+${1:-sh} ${1:-dash}
 PACKAGES
 )
 "${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"

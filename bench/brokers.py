@@ -78,12 +78,17 @@ def scratch(gigabytes: int) -> Iterator[Path]:
 
 @contextmanager
 def brokers(
-    folder: Path, number: int, topics: Topics, tls: bool = True, only: Collection[str] = ()
+    folder: Path,
+    number: int,
+    topics: Topics,
+    tls: bool = True,
+    only: Collection[str] = (),
+    java: Collection[str] = (),
 ) -> Iterator[Brokers]:
     """Run three brokers and one voter; each topic has three copies. Raises Overdue.
 
     `number` (0 to 9) tells clusters apart that run at once. `only`: Standfast gives these settings
-    alone.
+    alone. `java` are further options, with {} for the broker's address.
     """
     folder /= f"cluster-{number}"
     whole = local(lab(), number)
@@ -105,8 +110,8 @@ def brokers(
         become_operator(cluster)
         servers.start(cluster, first.name, first=True)
         wait_until(lambda: mode(cluster), LONG, "ZooKeeper")
-        for host in cluster.hosts:
-            servers.broker(cluster, host, JAVA, only)
+        for name, host in cluster.hosts.items():
+            servers.broker(cluster, name, [*JAVA, *(o.format(host.address) for o in java)], only)
         one = cluster.bootstrap.split(",")[0]
         wait_until(lambda: len(questions.kafka_metadata(one, 5).brokers) == 3, LONG, "the brokers")
         if only:  # a deploy would give each topic Standfast's settings, the flush among them

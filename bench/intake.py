@@ -62,7 +62,7 @@ def main() -> int:
         }  # fmt: skip
         contest.hold(warm, rounds=0, warm_up=3)
         for name, against, warm_up, contestants in _contests(tool, slow, tls, plain, shipped):
-            found = contest.hold(contestants, rounds, warm_up, partial(_settle, folder))
+            found = contest.hold(contestants, rounds, warm_up, partial(settle, folder))
             contest.publish(f"intake-{name}", found, against)
     return 0
 
@@ -129,7 +129,7 @@ def _set(on: Brokers, entry: ConfigEntry) -> None:
         admin.incremental_alter_configs([broker])[broker].result(LONG)
 
 
-def _settle(folder: Path) -> None:
+def settle(folder: Path) -> None:
     """Nobody pays for the turn before: its records are on the disk, and out of the memory."""
     os.sync()
     for segment in folder.glob("*/broker-*/data/*/*.log"):

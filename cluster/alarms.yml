@@ -1,12 +1,14 @@
-# Every alarm, once: who raises it after how long, what it means, what to do first. docs/operations.md
-# has the table (`python -m cluster.settings.pages` writes it); a test holds this file against the code.
+# Every alarm, once: who raises it after how long, what it means, what to do first. Prometheus' rules and
+# docs/runbook.md are made of it (`python -m cluster.monitoring`); a test holds it against the code.
 # Capitals in a cause stand for a name. Links are as seen from docs/.
+
+# --- The machines raise these themselves, and they wake somebody. Each has a rule that fires while it stands. ---
 
 last-stand:
   means: one broker takes all writes alone; of more than three, some partitions are written with the one copy that lives
   after: 1.2 s
   by: guardian
-  do: "[switch the others on](#one-broker-is-left)"
+  do: "[switch the others on](operations.md#one-broker-is-left)"
 min-isr-lowered:
   means: another broker is back, and some topics still take writes with a single copy
   after: at once
@@ -21,27 +23,28 @@ gate-kafka:
   means: a broker does not start, since it would lead with a damaged copy
   after: the start, a minute at most
   by: gate
-  do: "[start the others first](#a-server-does-not-start-the-gate)"
+  do: "[start the others first](operations.md#a-server-does-not-start-the-gate)"
 mended-kafka:
   means: a broker found damaged copies at its start; it put them aside, and fetches them anew
   after: at its start
   by: gate
-  do: "look at the disk of its host; [what was put aside](#a-server-does-not-start-the-gate)"
+  do: "look at the disk of its host; [what was put aside](operations.md#a-server-does-not-start-the-gate)"
 gate-zookeeper:
   means: a voter does not start on damaged data, or its data were mended; or a last stand left it out
   after: the start, a minute at most
   by: gate
-  do: "[start the others first](#a-server-does-not-start-the-gate); `fab rejoin`"
+  do: "[start the others first](operations.md#a-server-does-not-start-the-gate); `fab rejoin`"
 gate-clock:
   means: a broker does not start, since by its host's clock retention would delete what it should keep
   after: the start
   by: gate
-  do: "[set the clock](#a-server-does-not-start-the-gate)"
+  do: "[set the clock](operations.md#a-server-does-not-start-the-gate)"
 ensemble:
   means: somebody narrowed ZooKeeper's ensemble (`fab last-stand`); over when it is the inventory's again
   after: at once
   by: whoever typed it
   do: "[bring the others back](two-in-the-morning.md#5-the-way-back)"
+  rule: standfast_ensemble_narrowed{$cluster} == 1  # it is told once, and may last for days
 no-quorum:
   means: no ZooKeeper voter serves; no leader can be elected, and nothing changes
   after: 1 min
@@ -51,7 +54,7 @@ away-HOST:
   means: a machine is off, or its broker or its voter does not answer; one more death may be one too many
   after: 3 min
   by: probe
-  do: "[switch it on](#one-machine-is-dead); where it is on, `journalctl -u kafka -u zookeeper` there"
+  do: "[switch it on](operations.md#one-machine-is-dead); where it is on, `journalctl -u kafka -u zookeeper` there"
 partitions-offline:
   means: partitions have no leader, and it is no last stand
   after: 1 min
@@ -126,7 +129,7 @@ damaged-TOPIC:
   means: a consumer met a damaged record at its leader, and waits there
   after: at once
   by: collector
-  do: "[look at all of its log](#a-server-does-not-start-the-gate)"
+  do: "[look at all of its log](operations.md#a-server-does-not-start-the-gate)"
 conflict-TOPIC:
   means: a record came again with another content; both are kept
   after: at once
@@ -142,3 +145,106 @@ probe:
   after: at once
   by: probe
   do: "`journalctl -u standfast-probe`"
+other:
+  means: a server, a script of yours or a person wrote a line at priority crit, with a cause that is none of these
+  after: at once
+  by: whoever wrote it
+  do: "`journalctl -p crit` there"
+  rule: standfast_alarm_active{$cluster, cause!~"$causes"} == 1
+
+# --- Prometheus alone sees these: they need a history, or a look from outside. They can wait for the morning, unless
+# they say `wakes`. A rule fires when it has held for `after`. What begins with $ comes from the inventory. ---
+
+unreachable:
+  means: Prometheus reaches no machine of the cluster; if all are dead, none of them can tell
+  after: 1 min
+  by: Prometheus
+  wakes: true
+  do: "`fab status`; if the cluster is well, look at the monitor's network, and at `fab certs`"
+  rule: absent(up{$cluster} == 1)
+not-scraped:
+  means: a machine's metrics cannot be read, or its probe or a JMX agent gives none; its rules are blind
+  after: 3 min
+  by: Prometheus
+  do: "`fab status`; `journalctl -u standfast-metrics -u standfast-probe` there"
+  rule: >-
+    count by (host) (
+      (up{$cluster} unless node_time_seconds{$cluster} - standfast_probe_timestamp_seconds{$cluster} < 60)
+      or node_time_seconds{$cluster} - standfast_machine_timestamp_seconds{$cluster} > 60
+      or standfast_agent_up{$cluster} == 0 or node_textfile_scrape_error{$cluster} == 1)
+under-replicated:
+  means: a broker has replicas that are out of sync
+  after: 5 min
+  by: Prometheus
+  do: "`fab status` says why; after `fab add` or `fab replace` they are still being copied"
+  rule: min by (machine) (standfast_broker_replicas{$cluster} - standfast_broker_in_sync_replicas{$cluster}) > 0
+controllers:
+  means: no broker is the controller, or several think that they are; a dead leader is not replaced
+  after: 2 min
+  by: Prometheus
+  do: "`fab status`; `journalctl -u kafka` on the hosts that claim it"
+  rule: >-  # only where each broker that lives is heard
+    sum(kafka_active_controller{$cluster}) != 1
+    unless count(kafka_active_controller{$cluster}) < max(sum by (host) (standfast_broker_up{$cluster}))
+min-isr-differs:
+  means: a topic takes writes with fewer copies than the inventory asks for, and no last stand lowered it
+  after: 3 min
+  by: Prometheus
+  do: "`fab plan` shows it, and `make deploy` puts it back; `fab timeline` may say who it was"
+  rule: >-
+    (max by (topic) (standfast_topic_min_in_sync_replicas{$cluster}) < on (topic) ($min_isr))
+    unless on () standfast_guardian_lowered_topics{$cluster} > 0
+throttle-left:
+  means: a topic's replication is throttled, and all replicas are in sync; the next recovery would be slow
+  after: 5 min
+  by: Prometheus
+  do: "`fab status` names the command that takes it away"
+  rule: >-
+    min by (topic) (standfast_topic_throttled{$cluster}) == 1
+    unless on () standfast_broker_replicas{$cluster} > standfast_broker_in_sync_replicas{$cluster}
+canary:
+  means: the record that the probe sends each minute through a broker is not acknowledged
+  after: 3 min
+  by: Prometheus
+  do: "`make verify` sends one, and says what the broker answers"
+  rule: max by (partition) (standfast_canary_acknowledged{$cluster}) == 0
+feed-waits:
+  means: a feed has had records under way for a minute without any acknowledgement
+  after: at once
+  by: Prometheus
+  do: "`fab status`; if the cluster is well, the feed's own output says what refuses it"
+  rule: standfast_feed_waiting_seconds > 60  # of any machine: feeds run elsewhere
+above-promise:
+  means: more came in within the last day than `promise.bytes_per_day`; the disks may not hold the days that are promised
+  after: at once
+  by: Prometheus
+  do: "put the true figure into the inventory; `fab plan` says whether the disks hold it"
+  rule: sum(increase(kafka_received_bytes_total{$cluster, $stream}[1d])) > $bytes_per_day
+disk-fills:
+  means: less than a fifth of a disk is free, and at the rate of the last six hours it is full within a day
+  after: 5 min
+  by: Prometheus
+  do: "`du -xh --max-depth=2 /` there: is it Kafka, or something else? `fab prune`"
+  rule: >-
+    standfast_disk_free_bytes{$cluster} / standfast_disk_size_bytes{$cluster} < 0.2
+    and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0
+not-rolled:
+  means: a deploy staged a change more than a day ago, and no roll has made it live
+  after: at once
+  by: Prometheus
+  do: "`fab plan`, then `fab roll`"
+  rule: time() - min by (service) (standfast_set_due_timestamp_seconds{$cluster}) > 86400
+audit-failed:
+  means: the last audit found records missing or changed in a sink, or could not read everything
+  after: at once
+  by: Prometheus
+  do: "[refill](operations.md#something-is-missing-in-a-database) while the log has them; then `fab audit` again"
+  rule: >-
+    count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
+      and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))
+audit-old:
+  means: the last audit is older than half of `promise.retention_days`; a hole could leave the log unseen
+  after: at once
+  by: Prometheus
+  do: "`fab audit`, best by cron each night"
+  rule: time() - max by (collector) (standfast_audit_timestamp_seconds{$cluster, $collectors}) > $retention_seconds / 2

@@ -22,9 +22,10 @@ UNITS = {
     "probe": "standfast-probe.service",
     "alert": "standfast-alert.service",
     "guardian": "standfast-guardian.service",
+    "metrics": "standfast-metrics.service",
 }
-WITNESSED = ("zookeeper", "probe", "alert")  # those that a witness has as well
-AIDES = ("probe", "alert", "guardian")  # no copy of a record is missed while one restarts
+WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # those that a witness has as well
+AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
 
 # Each field's type below says what an inventory may have there (cluster/fields.py).
 
@@ -55,7 +56,7 @@ class Promise:
 @dataclass(frozen=True)
 class Ports:
     """TCP ports, the same on every machine. At `kafka_passwords` the brokers listen where an
-    application has one.
+    application has one. The JMX agents listen on loopback alone.
     """
 
     kafka: fields.Port = 9092
@@ -63,18 +64,23 @@ class Ports:
     zookeeper_peer: fields.Port = 2888
     zookeeper_election: fields.Port = 3888
     kafka_passwords: fields.Port = 9094
+    metrics: fields.Port = 9140
+    kafka_agent: fields.Port = 9141
+    zookeeper_agent: fields.Port = 9142
 
 
 @dataclass(frozen=True)
 class Firewall:
     """Who may reach the machines: networks or addresses. `ssh_ports` is where sshd listens, () for
     Ssh.port; `also` maps a port of the site's own ("9100", "161/udp") to who may reach it.
+    `monitoring` may read the metrics, and what a monitor shows.
     """
 
     controllers: fields.Networks
     clients: fields.Networks = ()
     ssh_ports: fields.AnyPorts = ()
     also: fields.Doors = field(default_factory=dict)
+    monitoring: fields.Networks = ()
 
 
 @dataclass(frozen=True)
@@ -111,6 +117,29 @@ class Database:
     name: str
     address: fields.Address
     disk: fields.Size | None = None
+
+
+@dataclass(frozen=True)
+class Monitor:
+    """A machine with Prometheus, Alertmanager and the page. It keeps metrics for so many `days`.
+    `alertmanager` is a configuration of the site's own, in place of Standfast's.
+    """
+
+    name: str
+    address: fields.Address
+    days: Annotated[int, Field(ge=1, le=3650, description="a number of days such as 30")] = 30
+    alertmanager: fields.File | None = None
+    ports: ClassVar[Mapping[str, int]] = {"prometheus": 9090, "alertmanager": 9093, "page": 9180}
+
+
+@dataclass(frozen=True)
+class Metrics:
+    """`jmx`: whether brokers and voters have Prometheus' agent. `runbook` is where people read
+    docs/runbook.md, "" for the first monitor's.
+    """
+
+    jmx: bool = True
+    runbook: fields.Url = ""
 
 
 @dataclass(frozen=True)
@@ -287,7 +316,7 @@ class Securing:
 
 Node = Host | Witness
 Voter = Node  # one with a ZooKeeper id
-Machine = Node | Database
+Machine = Node | Database | Monitor
 Sink = SqliteSink | PostgresqlSink
 SINKS: dict[str, type[Sink]] = {sink.kind: sink for sink in get_args(Sink)}
 Consumer = Collector | Script
@@ -329,6 +358,8 @@ class Cluster:
     security: Security | None = None
     leaving: tuple[str, ...] = ()
     securing: Securing | None = None
+    monitors: Mapping[str, Monitor] = field(default_factory=dict)
+    metrics: Metrics = field(default_factory=Metrics)
 
     @property
     def stage(self) -> Stage:
@@ -374,8 +405,13 @@ class Cluster:
 
     @property
     def machines(self) -> dict[str, Machine]:
-        """Hosts, witnesses and databases, in the inventory's order."""
-        return {**self.nodes, **self.databases}
+        """Hosts, witnesses, monitors and databases. A lab's database may be a monitor as well."""
+        return {**self.managed, **self.databases}
+
+    @property
+    def managed(self) -> dict[str, Node | Monitor]:
+        """Nodes and monitors: the machines that have sets, identities and a firewall."""
+        return {**self.nodes, **self.monitors}
 
     @property
     def services(self) -> list[str]:
@@ -383,13 +419,18 @@ class Cluster:
         return [*UNITS, *self.consumers]
 
     def units(self, machine: str) -> dict[str, str]:
-        """The unit of each service of a machine, in the same order; none of a database's."""
+        """The unit of each service of a node, in the same order; none of other machines."""
         if machine in self.witnesses:
             return {name: UNITS[name] for name in WITNESSED}
         if machine not in self.hosts:
             return {}
         servers = {n: u for n, u in UNITS.items() if n != "zookeeper" or machine in self.voters}
         return {**servers, **{name: f"consumer-{name}.service" for name in self.consumers}}
+
+    def agents(self, machine: str) -> dict[str, int]:
+        """The port of each JMX agent of a machine, by its server."""
+        ports = {"kafka": self.ports.kafka_agent, "zookeeper": self.ports.zookeeper_agent}
+        return {of: n for of, n in ports.items() if self.metrics.jmx and of in self.units(machine)}
 
     @property
     def password_files(self) -> dict[str, Path]:

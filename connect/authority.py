@@ -138,7 +138,9 @@ class Authority:
     def _key(self, place: Path, certificate: str) -> object:
         pem, command = _read(place), self.security.passphrase
         try:
-            key = serialization.load_pem_private_key(pem.encode(), _phrase(self.security).encode())
+            key = serialization.load_pem_private_key(
+                pem.encode(), passphrase(self.security).encode()
+            )
         except (TypeError, ValueError) as error:  # TypeError: it is not encrypted
             by = f"what {command[0]} prints" if command else f"{PASSPHRASE} beside it"
             raise OSError(f"{place} cannot be read with {by}: {error}") from None
@@ -222,7 +224,7 @@ def _make(security: Security, folder: Path, cluster: str) -> None:
     """The authorities' keys, all of them or none: another command may begin with it as well."""
     first = folder == security.authority
     own = first and not security.passphrase
-    phrase = secrets.token_urlsafe(32) if own else _phrase(security)
+    phrase = secrets.token_urlsafe(32) if own else passphrase(security)
     folder.parent.mkdir(parents=True, exist_ok=True)
     new = Path(tempfile.mkdtemp(prefix=f".{folder.name}-", dir=folder.parent))  # mode 0700
     if own:
@@ -241,7 +243,8 @@ def _make(security: Security, folder: Path, cluster: str) -> None:
             raise
 
 
-def _phrase(security: Security) -> str:
+def passphrase(security: Security) -> str:
+    """What the authorities' keys are encrypted with. Raises OSError."""
     if security.passphrase:
         return fields.secret(security.passphrase, "security.passphrase", PASSPHRASE)
     return _read(security.authority / PASSPHRASE).strip()

@@ -22,6 +22,7 @@ CACHE, OUT = ROOT / "build/cache", ROOT / "build/dist"
 ARCHIVES = {
     "kafka": "kafka_2.13",
     "zookeeper": "zookeeper",
+    "agent": "jmx_prometheus_javaagent",
 }  # -> the artifact that gives the version
 
 
@@ -77,15 +78,16 @@ def build(release: str, relock: bool) -> None:
 
 
 def java_archives(pins: Path, relock: bool = False) -> dict[str, Path]:
-    """Kafka's and ZooKeeper's archives as the poms in `pins` ask for them, by service. Raises
+    """The archives that the poms in `pins` ask for, by service. Raises
     BuildError, OSError.
     """
     cache = CACHE if pins == jars.HERE else CACHE / pins.name
+    there = {name: of for name, of in ARCHIVES.items() if (pins / f"{name}.pom.xml").exists()}
     if relock:
-        locked = {service: jars.resolve(service, cache, pins) for service in ARCHIVES}
+        locked = {service: jars.resolve(service, cache, pins) for service in there}
         jars.write_lock(locked, pins / jars.LOCK)
     lock, found = jars.read_lock(pins / jars.LOCK), {}
-    for service, artifact in ARCHIVES.items():
+    for service, artifact in there.items():
         version = jars.version_of(pins / f"{service}.pom.xml", artifact)
         found[service] = OUT / f"{service}-{version}.tar"
         fetch = partial(jars.fetch, service, lock, cache, pins)
@@ -94,9 +96,7 @@ def java_archives(pins: Path, relock: bool = False) -> dict[str, Path]:
 
 
 def java_archive(service: str, lock: jars.Lock, tar: Path, fetch: Callable[[], Path]) -> bool:
-    """Make the archive of Kafka or ZooKeeper of the jars that `fetch` brings; False where it was up
-    to date.
-    """
+    """Make an archive of the jars that `fetch` brings; False where it was up to date."""
     extra = launchers.members(service)
     inputs = stamp.digest(
         [
@@ -126,7 +126,7 @@ def check_names(lock: jars.Lock, tree: Path, relock: bool) -> bool:
     )
     if not relock and stamp.is_fresh(done, inputs):
         return False
-    kafka, zookeeper = (jars.fetch(service, lock, CACHE) for service in ARCHIVES)
+    kafka, zookeeper = (jars.fetch(service, lock, CACHE) for service in ("kafka", "zookeeper"))
     with tempfile.TemporaryDirectory(dir=CACHE, prefix="names-") as folder:
         fresh = {
             "kafka-broker": names.kafka_broker(kafka),

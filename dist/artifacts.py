@@ -15,7 +15,7 @@ from cluster.files.render import Artifact, Artifacts
 from cluster.model import Cluster, Script, Server
 from cluster.releases import RELEASES
 from cluster.settings.protocol import PROTOCOL, is_older, newest
-from dist import pytree, stamp
+from dist import jars, pytree, stamp
 from dist.archive import Layout, inspect
 from dist.errors import BuildError
 
@@ -43,12 +43,26 @@ def artifacts(cluster: Cluster) -> Artifacts:
         kafka=_server(kafka),
         zookeeper=_server(zookeeper),
         host=Artifact(f"{PROGRAMS}/host/{host}", link=f"{PROGRAMS}/host/current"),
+        agent=_agent(),
         scripts={
             c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(made_by, _requirements(c))}")
             for c in cluster.consumers.values()
             if isinstance(c, Script) and c.requirements
         },
     )
+
+
+def _agent() -> Artifact:
+    (jar,) = jars.read_lock()["agent"].values()
+    version = jar.coordinates.rpartition(":")[2]
+    return Artifact(f"{PROGRAMS}/agent/{version}-{jar.sha256[:KEPT]}", version=version)
+
+
+def agent_archive() -> Path:
+    """Prometheus' JMX agent. Raises BuildError where it was not built."""
+    if not (archive := OUT / f"agent-{_agent().version}.tar").exists():
+        raise BuildError(str(archive), "is missing: make dist")
+    return archive
 
 
 def _inspected(server: Server, service: str) -> Layout:

@@ -28,8 +28,8 @@ PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 EXCLUDED_CLASSIFIERS = "osx-x86_64,osx-aarch_64,windows-x86_64"
 MAVEN_SECONDS = 900
 _HEADER = """\
-# Every jar of the two archives: SHA-256, file, Maven coordinates. One that differs stops the build.
-# Made by `python -m dist --relock` from the kafka.pom.xml and zookeeper.pom.xml beside it.
+# Every jar of the archives: SHA-256, file, Maven coordinates. One that differs stops the build.
+# Made by `python -m dist --relock` from the poms beside it.
 """
 
 

@@ -101,7 +101,7 @@ def names(cluster: Cluster) -> Names:
         tuple(cluster.databases),
         tuple(n for n, c in cluster.consumers.items() if isinstance(c, Collector)),
         tuple(n for n, c in cluster.consumers.items() if isinstance(c, Script)),
-        tuple(AIDES),
+        tuple(aide for aide in AIDES if aide != "metrics"),  # node_exporter has no watchdog
     )
 
 

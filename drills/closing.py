@@ -72,8 +72,8 @@ def _count(number: int) -> Text:
     return Text(f"{number:,}", "bold red" if number else "bold green")
 
 
-def try_next(cluster: Cluster) -> RenderableType:
-    """Three commands that work as they stand."""
+def try_next(cluster: Cluster, page: str) -> RenderableType:
+    """Three commands that work as they stand, and the address of the `page`."""
     shown = os.path.relpath(cluster.path, ROOT)
     given = "" if shown == "inventory/lab.yml" else f"INVENTORY={shown} "
     host = next(iter(cluster.hosts))
@@ -84,7 +84,7 @@ def try_next(cluster: Cluster) -> RenderableType:
         "every topic's leaders and in-sync replicas, asked on a host": (
             f'{given}.venv/bin/python -m lab ssh {host} "bash -lc {topics}"'
         ),
-        "the lab's hosts, dead or alive": f"{given}make lab-status",
+        "the cluster's page, live in your browser": f"{given}.venv/bin/fab page --serve",
         "check everything, as on a production cluster": f"{given}make verify",
     }
     lines = [Text("\nThe lab is up. Three things to try next:", "bold")]
@@ -94,4 +94,5 @@ def try_next(cluster: Cluster) -> RenderableType:
             Text(f"      {why}", "dim"),
         ]
     lines += [Text(f"`{given}make lab-down` takes the lab away.", "dim")]
+    lines += [Text.assemble(("\nAll of it on one page: ", "bold"), (page, "cyan"))]
     return Group(*lines)

@@ -2,6 +2,8 @@
 
 Ends with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
 Ends with 3 where all of that holds and a pause was longer than its target.
+
+Over 300 lines: it is one story, told from top to bottom.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from pathlib import Path
 
 import connect
 from cluster.model import Cluster
-from drills import deploys, fab, hosts, power
+from drills import deploys, fab, hosts, monitor, power
 from drills.closing import closing_table, ladder_table, missed, try_next
 from drills.judge.ladder import SLOW
 from drills.outside import outside
@@ -26,6 +28,7 @@ from drills.stream import Stream
 from drills.wait import LONG, Overdue, now, wait_until
 from drills.watch import Watch
 from lab.machine import Lab, LabError
+from tasks.monitoring import page
 
 FOLDER = connect.ROOT / "build" / "demo"
 TOPIC = "trades"
@@ -118,6 +121,7 @@ class Demo:
         folder = FOLDER / time.strftime("%Y%m%d-%H%M%S")
         self.stream = Stream(cluster, folder, topic=TOPIC, rate=RATE, name="demo")
         self.killed: list[str] = []  # machines that are off by our hand
+        self.began = time.time()
         self.struck = 0  # when the last of them was
         names = list(self.stream.collectors)
         self.watch = Watch(cluster, self.lab, self.stream.seen, names, TOPIC)
@@ -128,6 +132,7 @@ class Demo:
         try:
             result = self.story()
             verified = self.verify()
+            address = page.write(self.cluster, self.began)
         except KeyboardInterrupt:
             return self.leave_whole("interrupted", 130)
         except (Failed, Overdue, LabError, OSError) as error:
@@ -139,7 +144,7 @@ class Demo:
         if slow := missed(result):
             self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
         # A command is not broken: it can be copied from a narrow terminal too.
-        self.screen.console.print(try_next(self.cluster), soft_wrap=True)
+        self.screen.console.print(try_next(self.cluster, address), soft_wrap=True)
         return 1 if not (result.good and verified) else SLOW if slow else 0
 
     def story(self) -> Result:
@@ -193,18 +198,26 @@ class Demo:
         host = self.controller()
         self.die(host, f"{host} dies: its cable first, then every process at once. It says nothing")
         self.lives_on("machine's silent death (the controller)", "the others lead every partition")
-        self.steadily()
+        self.seen_as("degraded")
         host = self.controller()
         (last,) = set(self.cluster.hosts) - {*self.killed, host}
         self.die(host, f"{host} dies as well. Nothing may be written now: {last} is alone")
         self.lives_on("second machine's silent death", f"{last}'s guardian lets it write alone")
-        self.steadily()
+        self.seen_as("last stand")
         self.screen.say(f"the power of {last} is cut, with all three off now", "bold yellow")
         self.killed.append(last)
         with outside():
             self.lab.cut(last)
         self.screen.say("nobody is left. What was acknowledged lies on the disks", "yellow")
+        self.seen_as("down")
         self.power_on()
+        self.seen_as("full")
+
+    def seen_as(self, state: str) -> None:
+        """Stay on a rung until the monitor has seen it."""
+        if self.cluster.monitors:
+            monitor.shows(self.cluster, state)
+            self.screen.say(f"the page says: {state}")
 
     def die(self, host: str, words: str) -> None:
         """A machine's silent death."""

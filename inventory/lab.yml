@@ -6,7 +6,11 @@ hardened: kafka2  # as awkward as a company's machine may be: lab/hardened.py
 
 ssh: {user: ops, config: build/lab/ssh_config, known_hosts: build/lab/known_hosts}
 security: {authority: build/lab/authority}
-firewall: {controllers: [198.18.0.1], clients: [198.18.0.2], ssh_ports: [22, 2222]}
+firewall:
+  controllers: [198.18.0.1]
+  clients: [198.18.0.2]
+  ssh_ports: [22, 2222]
+  also: {5433: [198.18.0.1]}  # a second PostgreSQL, of tests/lab/test_postgresql.py
 
 promise: {retention_days: 7, outage_days: 7, bytes_per_day: 50MB, disk: 4GB}
 
@@ -20,6 +24,9 @@ witnesses:
   witness2: {address: 198.18.0.15, zookeeper_id: 5}
 
 databases:
+  db1: {address: 198.18.0.21}
+
+monitors:
   db1: {address: 198.18.0.21}
 
 ports: {kafka: 9092, zookeeper: 2181, zookeeper_peer: 2888, zookeeper_election: 3888}

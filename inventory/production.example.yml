@@ -56,6 +56,19 @@ witnesses:
   witness1: {address: 10.0.0.14, zookeeper_id: 4}
   witness2: {address: 10.0.0.15, zookeeper_id: 5}
 
+# A machine for Prometheus, Alertmanager and the cluster's page, if you have no Prometheus of your own
+# (docs/monitoring.md). With one of your own leave it out: `fab scrape-config` prints what that needs.
+# monitors:
+#   monitor1:
+#     address: 10.0.0.31
+#     days: 30                                            # so long it keeps metrics
+#     alertmanager: inventory/secrets/alertmanager.yml    # routes of your own; by default `alert:` below is told
+
+# Every machine has metrics. These are the defaults.
+metrics:
+  jmx: true     # Kafka's and ZooKeeper's own, by Prometheus' JMX agent
+  # runbook: https://git.example.com/ops/standfast/docs/runbook.md    # what alerts link to; by default the monitor
+
 # TCP ports, the same on every machine, 1024 at least. These are the defaults.
 ports:
   kafka: 9092
@@ -63,6 +76,9 @@ ports:
   zookeeper_peer: 2888      # between voters: the leader's
   zookeeper_election: 3888  # between voters: elections
   kafka_passwords: 9094     # for applications that show a password; closed where there is none
+  metrics: 9140             # all metrics of a machine
+  kafka_agent: 9141         # the JMX agents, on loopback alone
+  zookeeper_agent: 9142
 
 # Who may reach the machines: networks, or addresses. With this section each of them lets in what is named
 # here, and nothing else (docs/security.md, "Firewall"). The machines reach each other in any case.
@@ -70,6 +86,7 @@ ports:
 firewall:
   controllers: [10.0.9.0/24]      # SSH, Kafka and ZooKeeper. Where `make` and `fab` run; a jump host, if there is one
   clients: [10.0.1.0/24]          # Kafka
+  # monitoring: [10.0.8.0/24]     # metrics, and a monitor's page and Prometheus: your Prometheus, Grafana, the wall
   # ssh_ports: [22, 2222]         # where sshd listens; by default ssh.port, or 22
   # also:                         # what else listens there, by port (UDP: 161/udp), and who may reach it
   #   9100: [10.0.8.5]

@@ -140,13 +140,15 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
     promise = inventory.get("promise")
     default = promise.get("disk") if isinstance(promise, dict) else None
     machines: list[Machine] = []
-    for section in ("hosts", "witnesses", "databases"):
+    for section in ("hosts", "witnesses", "databases", "monitors"):
         entries = inventory.get(section) or {}
         if not isinstance(entries, dict):
             raise LabError(f"{source}: {section}", "must be a mapping of hosts", usage=True)
         for host, entry in entries.items():
             disk = default if section == "hosts" else None
             machine = _machine(f"{source}: {section}.{host}", str(host), entry, disk)
+            if section == "monitors" and host in (inventory.get("databases") or {}):
+                continue
             for other in machines:
                 if machine.name == other.name or machine.address == other.address:
                     raise LabError(

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 
 from rich.console import Console
 
@@ -35,6 +36,17 @@ def rendered(cluster: Cluster) -> dict[str, list[FileSet]]:
 def console() -> Console:
     """Where a task writes for people: stdout, as wide as the terminal."""
     return Console(highlight=False, width=None if sys.stdout.isatty() else WIDE)
+
+
+@contextmanager
+def interruptible(task: str) -> Iterator[None]:
+    """For a task that changes nothing: Ctrl-C ends it with 130, and `| head` without a word."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        connect.die(f"{task}: interrupted", code=130)
+    except BrokenPipeError:
+        sys.stdout = None
 
 
 def agreed(task: str, question: str) -> bool:

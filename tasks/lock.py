@@ -70,6 +70,15 @@ def revision() -> str:
     return done.stdout.strip() or "unknown"
 
 
+def announce(cluster: Cluster, doing: str) -> None:
+    """Say who begins what in the system log of each machine that answers, as the lock does. For a
+    change that takes no lock: it must not wait for a roll.
+    """
+    line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, revision {revision()}"
+    command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
+    connect.each(cluster.present, lambda name: connect.run(cluster, name, command, ANSWER))
+
+
 @cache
 def beside(doing: str) -> subprocess.Popen[str] | None:
     """Begin to take the lock from a process of its own: pyinfra's gives no sign of life while it

@@ -6,9 +6,10 @@ import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from cluster.model import Cluster, Firewall
+from cluster.model import Cluster, Firewall, Monitor, PostgresqlSink
 
 SSH = 22
+LOOPBACK = "127.0.0.1"
 FAMILIES = {4: "ip", 6: "ip6"}  # as nftables calls them
 
 
@@ -49,14 +50,16 @@ def _inside(
 
 
 def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
-    """Every way in, the same on each machine: a port that nobody listens on harms nobody, and a
+    """Every way in, the same on each node: a port that nobody listens on harms nobody, and a
     voter may come to a machine, or leave it, while others still ask for it there.
     """
     ports = cluster.ports
     asked = (*cluster.kafka_ports, ports.zookeeper)
     machines = (*(node.address for node in cluster.nodes.values()), *cluster.leaving)
     found = [
-        Entrance("the controllers", wall.controllers, (*ssh_ports(cluster, wall), *asked)),
+        Entrance(
+            "the controllers", wall.controllers, (*ssh_ports(cluster, wall), *asked, ports.metrics)
+        ),
         Entrance(
             "the cluster's machines",
             machines,
@@ -65,6 +68,33 @@ def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
     ]
     if wall.clients:
         found.append(Entrance("the clients", wall.clients, cluster.kafka_ports))
+    if readers := (*(one.address for one in cluster.monitors.values()), *wall.monitoring):
+        found.append(Entrance("the monitoring", readers, (ports.metrics,)))
+    return found + _also(wall)
+
+
+def of_monitor(cluster: Cluster, wall: Firewall, monitor: Monitor) -> list[Entrance]:
+    """Every way into a monitor. Alertmanager listens on loopback alone: it can silence alerts."""
+    shown = (monitor.ports["page"], monitor.ports["prometheus"])
+    found = [Entrance("the controllers", wall.controllers, (*ssh_ports(cluster, wall), *shown))]
+    if wall.monitoring:
+        found.append(Entrance("the monitoring", wall.monitoring, shown))
+    hosts = tuple(host.address for host in cluster.hosts.values())
+    # The machine may be a sink's as well, under any name or address.
+    if sinks := {s.port for s in cluster.sinks.values() if isinstance(s, PostgresqlSink)}:
+        found.append(Entrance("the collectors", hosts, tuple(sorted(sinks))))
+    return found + _also(wall)
+
+
+def listens(cluster: Cluster, monitor: Monitor) -> str:
+    """The address of a monitor's page and Prometheus. They ask nobody who they are: without a
+    firewall they are reached over SSH alone.
+    """
+    return monitor.address if cluster.firewall else LOOPBACK
+
+
+def _also(wall: Firewall) -> list[Entrance]:
+    found = []
     for name, networks in wall.also.items():
         port, _, protocol = name.partition("/")
         found.append(Entrance("the site's own", networks, (int(port),), protocol or "tcp"))

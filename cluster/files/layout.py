@@ -19,6 +19,7 @@ SNAPSHOTS = f"{ZOOKEEPER}/data"
 TRANSACTIONS = f"{ZOOKEEPER}/log"
 
 PROFILE = "/etc/profile.d/standfast.sh"
+USERS = "/etc/sysusers.d/standfast.conf"
 SYSCTL = "/etc/sysctl.d/60-standfast.conf"
 UNITS = "/etc/systemd/system"
 FIREWALL = "standfast-firewall.service"
@@ -26,6 +27,8 @@ PROBE = f"{SETS}/probe/staged/probe.toml"
 TOPICS = f"{SETS}/topics/staged/topics.toml"
 COLLECTOR = f"{SETS}/{{}}/current/collector.toml"  # {}: its name
 ROLLS = f"{STATE}/roll.jsonl"  # the journal of rolls
+GUARDED = f"{STATE}/guardian/journal.jsonl"  # what the guardian did
+METRICS = f"{STATE}/metrics"  # metrics that outlive a boot, and the site's own: *.prom
 ALERTS = f"{STATE}/alert/state.json"  # what the alert service knows
 LAST_STAND = f"{RUN}/guardian/last-stand.json"  # is there while one lasts
 NARROWED = f"{SETS}/ensemble"  # is there while ZooKeeper's ensemble is narrowed

@@ -2,6 +2,8 @@
 
 The one way from the inventory to a host's files: the roles stage what this returns, the
 verification compares the hosts with it, and a plan shows the difference.
+
+Over 300 lines: it is the one list of all files of all machines.
 """
 
 from __future__ import annotations
@@ -13,11 +15,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from cluster.files import layout, readback
-from cluster.files.entrances import entrances
+from cluster.files.entrances import Entrance, entrances, listens, of_monitor
 from cluster.files.templating import environment
 from cluster.files.unitfile import quoted
-from cluster.model import Cluster, Collector, Firewall, Host, Machine, Script, Stage, Witness
+from cluster.model import Cluster, Collector, Host, Machine, Monitor, Script, Stage, Witness
+from cluster.monitoring import agent, rules
 from cluster.security.grants import grants
+from cluster.security.identities import MONITORING
 from cluster.security.quotas import quotas
 from cluster.settings import record_size
 from cluster.settings import values as settings
@@ -30,7 +34,7 @@ KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to r
 @dataclass(frozen=True)
 class Artifact:
     """An archive that a host holds unpacked at `path`, without the first `strip` folders of its
-    names. `link`, where it has one, always leads to the newest. `version` is Kafka's.
+    names. `link`, where it has one, always leads to the newest. `version` is its program's.
     """
 
     path: str
@@ -48,6 +52,7 @@ class Artifacts:
     kafka: Artifact
     zookeeper: Artifact
     host: Artifact
+    agent: Artifact
     scripts: Mapping[str, Artifact] = field(default_factory=dict)
 
 
@@ -91,20 +96,30 @@ def sha256(text: str) -> str:
 def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[FileSet]:
     """Every set that `machine` holds, in the order in which its services start."""
     render = _Renderer(cluster, artifacts)
+    if machine.name in cluster.monitors:
+        return render.monitor(cluster.monitors[machine.name])
     if not isinstance(machine, Host | Witness):
         return []
     sets = [render.base(machine)]
     if cluster.firewall:
-        sets.append(render.firewall(cluster.firewall))
+        sets.append(render.firewall(entrances(cluster, cluster.firewall)))
     if machine.name in cluster.voters:
         sets.append(render.zookeeper(machine))
     if isinstance(machine, Host):
         sets += [render.kafka(machine), render.topics()]
-    sets += [render.probe(machine), render.alert(machine)]
+    sets += [render.probe(machine), render.alert(machine), render.metrics(machine)]
     if isinstance(machine, Host):
         sets.append(render.guardian(machine))
         sets += [render.consumer(machine, consumer) for consumer in cluster.consumers.values()]
     return sets
+
+
+def page(cluster: Cluster, monitor: Monitor | None = None) -> str:
+    """page.toml, for a monitor or for `fab page`."""
+    return environment().get_template("page/page.toml.j2").render(
+        cluster=cluster, machine=monitor, listens=monitor and listens(cluster, monitor),
+        demand=settings.demand(cluster), alarms=rules.alarms(), plain=rules.plain,
+    )  # fmt: skip
 
 
 class _Renderer:
@@ -114,6 +129,8 @@ class _Renderer:
         self.cluster = cluster
         self.artifacts = artifacts
         self.templates = environment()
+        jar = f"{artifacts.agent.path}/libs/jmx_prometheus_javaagent-{artifacts.agent.version}.jar"
+        self.jar, self.agent = (jar, ["agent.yml"]) if cluster.metrics.jmx else ("", [])
 
     def text(self, service: str, template: str, **values: object) -> str:
         text = self.templates.get_template(f"{template}.j2").render(
@@ -122,6 +139,7 @@ class _Renderer:
             etc=f"{layout.SETS}/{service}",
             run=f"{layout.RUN}/{service}",
             layout=layout,
+            jar=self.jar,
             **values,
         )
         readback.check(template, text, values)
@@ -150,7 +168,7 @@ class _Renderer:
 
     def base(self, machine: Host | Witness) -> FileSet:
         links = {
-            "sysusers.conf": "/etc/sysusers.d/standfast.conf",
+            "sysusers.conf": layout.USERS,
             "sysctl.conf": layout.SYSCTL,
             "time-wait.conf": f"{layout.UNITS}/systemd-time-wait-sync.service.d/standfast.conf",
             "profile.sh": layout.PROFILE,
@@ -165,19 +183,19 @@ class _Renderer:
             voter=machine.name in self.cluster.voters, broker=isinstance(machine, Host),
         )  # fmt: skip
 
-    def firewall(self, wall: Firewall) -> FileSet:
+    def firewall(self, ways: list[Entrance]) -> FileSet:
         """No process runs on it, so it takes effect with the deploy: roles/firewall."""
         links = {
             layout.FIREWALL: f"{layout.UNITS}/{layout.FIREWALL}",
             "nftables.conf": f"{layout.UNITS}/nftables.service.d/standfast.conf",
         }
-        ways = entrances(self.cluster, wall)
         files = self.set_of("firewall", "root", "firewall.nft", *links, links=links, entrances=ways)
         return replace(files, unit=None)
 
     def zookeeper(self, machine: Host | Witness) -> FileSet:
         return self.set_of(
             "zookeeper", "zookeeper", "zookeeper.properties", "logback.xml", "zookeeper.service",
+            *self.agent, agent=agent.configuration("zookeeper"),
             machine=machine, settings=settings.zookeeper_settings(self.cluster, machine),
             others=",".join(self._zookeepers(machine, own=False)),
         )  # fmt: skip
@@ -188,6 +206,7 @@ class _Renderer:
         return self.set_of(
             "kafka", "kafka",
             "server.properties", "log4j.properties", "kafka.service", "kafka-classes.service",
+            *self.agent, agent=agent.configuration("kafka"),
             links=_unit_link("kafka.service") | _unit_link("kafka-classes.service"),
             machine=machine, settings=rows, flush=_flushes(rows),
             zookeepers=",".join(self._zookeepers(machine)),
@@ -226,7 +245,7 @@ class _Renderer:
             min_isr=_min_isr(rows),
         )  # fmt: skip
 
-    def alert(self, machine: Host | Witness) -> FileSet:
+    def alert(self, machine: Machine) -> FileSet:
         user, unit = "standfast-alert", "standfast-alert.service"
         files = {
             "alert.toml": self.text("alert", "alert/alert.toml", machine=machine),
@@ -235,6 +254,34 @@ class _Renderer:
         # A webhook's address may be all that it takes to write to it.
         secrets = frozenset({"alert.toml"} if self.cluster.alert.webhook else ())
         return FileSet("alert", unit, user, files, _unit_link(unit), secrets)
+
+    def metrics(self, machine: Host | Witness) -> FileSet:
+        names = ("web.yml", "standfast-metrics.service")
+        return self.set_of("metrics", "standfast-metrics", *names, machine=machine)
+
+    def monitor(self, machine: Monitor) -> list[FileSet]:
+        cluster, wall = self.cluster, self.cluster.firewall
+
+        def service(name: str, *files: str) -> FileSet:
+            return self.set_of(
+                name, "standfast-monitor", *files, f"standfast-{name}.service",
+                machine=machine, listens=listens(cluster, machine), rules=rules.rules(cluster),
+                scrape=rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}"),
+            )  # fmt: skip
+
+        routes, shown = service("alertmanager", "alertmanager.yml"), service("page")
+        if machine.alertmanager:  # it has the keys to the site's pagers
+            own = {"alertmanager.yml": machine.alertmanager.read_text("utf-8")}
+            routes = replace(routes, files={**routes.files, **own}, secrets=frozenset(own))
+        users = {"sysusers.conf": layout.USERS}
+        return [
+            self.set_of("base", "root", *users, links=users, voter=False, broker=False),
+            *([self.firewall(of_monitor(cluster, wall, machine))] if wall else []),
+            self.alert(machine),
+            replace(shown, files={**shown.files, "page.toml": page(cluster, machine)}),
+            routes,
+            service("prometheus", "prometheus.yml", "rules.yml"),
+        ]
 
     def guardian(self, machine: Host) -> FileSet:
         rows = settings.broker_settings(self.cluster, machine)

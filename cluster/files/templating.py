@@ -9,6 +9,7 @@ from functools import cache, partial
 from itertools import groupby
 from pathlib import Path
 
+import yaml
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from cluster.settings.values import Setting
@@ -18,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @cache
 def environment() -> Environment:
-    """An unknown name is an error; a value can be put as a comment or as TOML."""
+    """An unknown name is an error; a value can be put as a comment, as TOML or as YAML."""
     env = Environment(
         loader=FileSystemLoader(ROOT / "templates"),
         undefined=StrictUndefined,
@@ -27,8 +28,14 @@ def environment() -> Environment:
     env.filters["comment"] = _comment
     # Texts, lists and numbers are the same in both.
     env.filters["toml"] = partial(json.dumps, ensure_ascii=False)
+    env.filters["yaml"] = as_yaml
     env.filters["groupby_in_order"] = _by_section
     return env
+
+
+def as_yaml(tree: object) -> str:
+    """In its own order, each value on one line."""
+    return yaml.dump(tree, Dumper=yaml.CSafeDumper, sort_keys=False, width=10**6).rstrip()
 
 
 def _comment(text: str) -> str:

@@ -11,13 +11,14 @@ from collections.abc import Mapping
 from itertools import zip_longest
 
 from cluster.files.difference import properties
+from cluster.files.entrances import LOOPBACK, listens
 from cluster.files.layout import FIREWALL, KAFKA, SYSCTL
 from cluster.health.finding import Finding
-from cluster.model import Cluster, Host, Node
+from cluster.model import UNITS, Cluster, Host, Monitor, Node
 from cluster.observed.seen import ClockSeen, DiskSeen, MachineSeen
 from cluster.releases import RELEASES
 from cluster.settings import disk
-from cluster.settings.values import topic_settings
+from cluster.settings.values import demand
 from cluster.sizes import show_size
 
 DEPLOY = "make deploy"
@@ -140,21 +141,6 @@ def free(what: str, seen: DiskSeen) -> list[Finding]:
     return [Finding(what, expected, now, "free some; or a larger disk, or a shorter promise")]
 
 
-def demand(cluster: Cluster) -> disk.Demand:
-    """What the inventory's topics keep on each host's disk."""
-    kept = [
-        {row.name: row.value for row in topic_settings(cluster, t)} for t in cluster.topics.values()
-    ]
-    return disk.Demand(
-        bytes_per_day=cluster.promise.bytes_per_day,
-        retention_days=max((int(k["retention.ms"]) for k in kept), default=0) / disk.DAY_MS,
-        roll_days=max((int(k.get("segment.ms", disk.DAY_MS)) for k in kept), default=0)
-        / disk.DAY_MS,
-        replication=max((t.replication for t in cluster.topics.values()), default=1),
-        hosts=len(cluster.hosts),
-    )
-
-
 def file_system(path: str, seen: MachineSeen) -> list[Finding]:
     """The data lies on ext4 or XFS, with barriers."""
     here = seen.disks.get(path)
@@ -197,7 +183,7 @@ def other_firewalls(cluster: Cluster, seen: MachineSeen) -> list[Finding]:
     beside = seen.firewall.beside if seen.firewall else ()
     ours = cluster.ports
     voters = (ours.zookeeper, ours.zookeeper_peer, ours.zookeeper_election)
-    ports = ", ".join(map(str, (*cluster.kafka_ports, *voters)))
+    ports = ", ".join(map(str, (*cluster.kafka_ports, *voters, ours.metrics)))
     close = {"ufw": "ufw disable", "firewalld": "systemctl disable --now firewalld"}
     return [
         Finding(
@@ -218,17 +204,32 @@ def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> li
         expected[numbers.zookeeper_peer] = ZOOKEEPER
     if isinstance(machine, Host):
         expected |= dict.fromkeys(cluster.kafka_ports, "kafka.service")
+    expected[numbers.metrics] = UNITS["metrics"]
+    places = {(machine.address, port): unit for port, unit in expected.items()}
+    places |= {(LOOPBACK, n): UNITS[of] for of, n in cluster.agents(machine.name).items()}
+    return _listening(places, seen)
+
+
+def monitor_ports(cluster: Cluster, monitor: Monitor, seen: MachineSeen) -> list[Finding]:
+    """A monitor's services listen where they should, and nowhere else."""
+    at = dict.fromkeys(monitor.ports, listens(cluster, monitor)) | {"alertmanager": LOOPBACK}
+    places = {(at[name], port): f"standfast-{name}.service" for name, port in monitor.ports.items()}
+    return _listening(places, seen)
+
+
+def _listening(places: Mapping[tuple[str, int], str], seen: MachineSeen) -> list[Finding]:
+    """`places` has the unit that listens at each address and port."""
     ours = {process.pid: unit for unit, process in seen.processes.items()}
     found = []
-    for port, unit in expected.items():
-        place = [x for x in seen.listeners if (x.port, x.address) == (port, machine.address)]
+    for (address, port), unit in places.items():
+        place = [x for x in seen.listeners if (x.port, x.address) == (port, address)]
         if not any(ours.get(x.pid) == unit for x in place):
             held = f"{place[0].program} (process {place[0].pid})" if place else "nobody listens"
             where = f"ss -ltnp 'sport = :{port}'; journalctl -u {unit}"
-            found.append(Finding(f"{machine.address}:{port}", unit, held, where))
+            found.append(Finding(f"{address}:{port}", unit, held, where))
+    numbers = {port for _, port in places}
     for x in seen.listeners:
-        known = x.address == machine.address and x.port in expected
-        if not known and (x.pid in ours or x.port in expected):
+        if (x.address, x.port) not in places and (x.pid in ours or x.port in numbers):
             unit = ours.get(x.pid, f"{x.program} (process {x.pid})")
             where = f"ss -ltnp 'sport = :{x.port}': nobody should reach it there"
             found.append(Finding(f"{x.address}:{x.port}", "no listener", unit, where))

@@ -76,11 +76,14 @@ def _machines(d: Draft) -> None:
 
 
 def _entries(d: Draft) -> list[tuple[str, str, Mapping[str, object]]]:
-    """Path, name and keys of every machine."""
+    """Path, name and keys of every machine. A database that is a monitor as well counts once."""
+    places = {(one.name, one.address) for one in d.databases.values() if one}
+    both = {name for name, one in d.monitors.items() if one and (name, one.address) in places}
     return [
         (f"{section}.{name}", name, entry if isinstance(entry, Mapping) else {})
-        for section in ("hosts", "witnesses", "databases")
+        for section in ("hosts", "witnesses", "databases", "monitors")
         for name, entry in d.entries(section).items()
+        if not (section == "monitors" and name in both)
     ]
 
 

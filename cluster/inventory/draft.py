@@ -18,7 +18,7 @@ E = TypeVar("E")
 REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
-    "applications", "alert", "security", "accept_risk",
+    "applications", "alert", "security", "monitors", "metrics", "accept_risk",
 )  # fmt: skip
 
 
@@ -57,6 +57,8 @@ class Draft:
     feed: Feed | None = None
     alert: model.Alert | None = None
     security: model.Security | None = None
+    metrics: model.Metrics | None = None
+    monitors: dict[str, model.Monitor | None] = field(default_factory=dict)
     hosts: dict[str, model.Host | None] = field(default_factory=dict)
     witnesses: dict[str, model.Witness | None] = field(default_factory=dict)
     databases: dict[str, model.Database | None] = field(default_factory=dict)
@@ -121,6 +123,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.zookeeper = _one(d, raw, "zookeeper", model.Server)
     d.ports = _one(d, {"ports": raw.get("ports") or {}}, "ports", model.Ports)
     d.feed = _one(d, {"feed": raw.get("feed") or {}}, "feed", Feed)
+    d.metrics = _one(d, {"metrics": raw.get("metrics") or {}}, "metrics", model.Metrics)
     if raw.get("alert") is not None:
         d.alert = _one(d, raw, "alert", model.Alert)
     if raw.get("security") is not None:
@@ -130,6 +133,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.hosts = _each(d, "hosts", model.Host)
     d.witnesses = _each(d, "witnesses", model.Witness)
     d.databases = _each(d, "databases", model.Database)
+    d.monitors = _each(d, "monitors", model.Monitor)
     d.topics = _each(d, "topics", model.Topic)
     for name, entry in _entries(d, "sinks").items():
         d.sinks[name] = _sink(d, entry, name)

@@ -60,6 +60,7 @@ def load(path: Path, root: Path = ROOT) -> Cluster:
 def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
     # A draft without problems has every entry; the assertions say so to the type checker.
     assert d.name and d.ssh and d.promise and d.ports and d.kafka and d.zookeeper and d.feed
+    assert d.metrics
     return Cluster(
         path=path,
         name=d.name,
@@ -82,6 +83,8 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         firewall=d.firewall,
         risks=risks,
         security=d.security,
+        monitors=_all(d.monitors),
+        metrics=d.metrics,
     )
 
 

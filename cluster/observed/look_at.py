@@ -53,7 +53,7 @@ def asked(
     is asked every second.
     """
     texts = [s.files[s.unit] for s in sets if s.unit]
-    sysctl = next((s.files["sysctl.conf"] for s in sets if s.service == "base"), "")
+    sysctl = next((s.files["sysctl.conf"] for s in sets if "sysctl.conf" in s.files), "")
     links = {p for s in sets for p in (*s.links.values(), *PLACES.get(s.service, ()))}
     # A machine that had a voter, or a broker, may have its data still.
     folders = [path for paths in ASIDE.values() for path in paths]

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
+from cluster.files.entrances import LOOPBACK
 from cluster.files.layout import DATA, KAFKA, SETS
 from cluster.files.render import FileSet
-from cluster.model import Cluster
+from cluster.model import UNITS, Cluster
 from cluster.observed.look_at import LOST, PLACES
 from cluster.observed.seen import MachineSeen, SetSeen
 from cluster.plan.refused import Refusal
@@ -43,6 +44,14 @@ def _of_machine(
         instead = f"let /usr/bin/python3 be that of {machine.release} again"
         yield "python3", machine.python, release.python, why, instead
     ports = {"zookeeper": (cluster.ports.zookeeper,), "kafka": cluster.kafka_ports}
+    ports["metrics"] = (cluster.ports.metrics,)
+    for server, port in cluster.agents(name).items():
+        own = machine.processes.get(UNITS[server])
+        for x in machine.listeners:
+            if x.port == port and x.address in (LOOPBACK, "*") and not (own and own.pid == x.pid):
+                why = "another program listens there, and a JVM whose agent cannot does not start"
+                instead = f"name another port as ports.{server}_agent"
+                yield f"{x.address}:{port}", x.program, f"{server}'s agent", why, instead
     listeners = [x for x in machine.listeners if x.address in (cluster.nodes[name].address, "*")]
     for s in new:
         unit = s.unit or ""

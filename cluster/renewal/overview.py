@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 
 from cryptography import x509
 
-from cluster.model import Cluster, Host, Node
+from cluster.model import Cluster, Host, Monitor, Node
 
 SOON = timedelta(days=30)
 RENEW = "fab renew"
@@ -43,7 +43,7 @@ class Held:
         return all(serial == self.serial for serial in self.servers.values())
 
 
-def listeners(cluster: Cluster, node: Node) -> dict[str, tuple[str, ...]]:
+def listeners(cluster: Cluster, node: Node | Monitor) -> dict[str, tuple[str, ...]]:
     """Where the servers of a machine show their certificates, "address:port" by identity. The port
     that voters follow their leader at is the same process's as the one of its elections.
     """

@@ -6,15 +6,17 @@ alone, since whoever may connect to ZooKeeper may read all that it holds.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from cluster.model import Cluster, Host, Node
+from cluster.model import Cluster, Host, Monitor, Node
 from cluster.settings.values import FEED
 
 CLUSTER, APPLICATIONS = "cluster", "applications"
 OWN = "identity.pem"  # an identity's key and certificate, in one file: they change together
 SERVERS = "ca.crt"  # who signs the servers' certificates
-CLIENTS = "clients.crt"  # who signs those of a broker's clients
+CLIENTS = "clients.crt"  # who signs those of a broker's clients, and of both ends of a scrape
+MONITORING = "monitoring"  # who reads the metrics
+BELIEVE_BOTH = ("kafka", "metrics", MONITORING)
 
 
 @dataclass(frozen=True)
@@ -38,7 +40,7 @@ class Identity:
     @property
     def believed(self) -> dict[str, tuple[str, ...]]:
         """The files beside the key: the authorities whose certificates are believed, by name."""
-        brokers = {CLIENTS: (CLUSTER, APPLICATIONS)} if self.name == "kafka" else {}
+        brokers = {CLIENTS: (CLUSTER, APPLICATIONS)} if self.name in BELIEVE_BOTH else {}
         return {SERVERS: (CLUSTER,), **brokers}
 
 
@@ -50,19 +52,23 @@ def subject(cluster: str, common: str, authority: str = CLUSTER) -> str:
     return f"CN={common},{unit}O={cluster}"
 
 
-def of_machine(cluster: Cluster, node: Node) -> list[Identity]:
+def of_machine(cluster: Cluster, node: Node | Monitor) -> list[Identity]:
     """The identities that a machine holds.
 
     Its root is the operator: who has that on a voter or a broker can change all that they hold
     anyway. All brokers have one subject: a node of ZooKeeper's that one made another has to change.
     """
+    if isinstance(node, Monitor):
+        return [replace(application(cluster, MONITORING), user="standfast-monitor")]
     found = [Identity("root", "operator", cluster.name, "root")]
     if node.name in cluster.voters:
         found.append(Identity("zookeeper", "zookeeper", cluster.name, "zookeeper", node.address))
     if isinstance(node, Host):
         found.append(Identity("kafka", "kafka", cluster.name, "kafka", node.address))
         found += [application(cluster, name) for name in cluster.consumers]
-    return found
+    # Not of the cluster's authority: with that its key would open ZooKeeper.
+    user = "standfast-metrics"
+    return [*found, Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)]
 
 
 def operator(cluster: Cluster) -> Identity:
@@ -77,8 +83,10 @@ def principal(cluster: Cluster, name: str) -> str:
 
 
 def applications(cluster: Cluster) -> list[str]:
-    """Every application that the inventory knows: the feed, the consumers, and the user's own."""
-    return [FEED, *cluster.consumers, *cluster.applications]
+    """Every application that the inventory knows: the feed, the consumers, the user's own, and
+    the monitoring.
+    """
+    return [FEED, *cluster.consumers, *cluster.applications, MONITORING]
 
 
 def application(cluster: Cluster, name: str) -> Identity:

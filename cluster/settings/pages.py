@@ -1,13 +1,9 @@
-"""Writes docs/settings.md from the catalogue, and the table of alarms into docs/operations.md:
-`python -m cluster.settings.pages`.
-"""
+"""Writes docs/settings.md from the catalogue: `python -m cluster.settings.pages`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-
-import yaml
 
 from cluster.model import Stage
 from cluster.settings.catalogue import KINDS, Catalogue, Entry, Rule, catalogue, fill, names
@@ -15,9 +11,6 @@ from cluster.settings.legal import update_mode
 
 HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[1] / "docs" / "settings.md"
-OPERATIONS = HERE.parents[1] / "docs" / "operations.md"
-ALARMS = HERE.parent / "alarms.yml"
-ALARMS_HEAD = "| Cause | Means | Raised after | By | What to do |"
 TITLES = {
     "broker": "Kafka: server.properties",
     "zookeeper": "ZooKeeper: zookeeper.properties",
@@ -91,22 +84,6 @@ The same goes for `promise.retention_days` below 7, `promise.outage_days` below 
 def text() -> str:
     """The whole page."""
     return "\n".join([HEAD, *(line for kind in KINDS for line in _part(catalogue(kind)))])
-
-
-def alarms() -> str:
-    """The table of alarms: a row a cause, in the order of cluster/alarms.yml."""
-    rows = [
-        _table([f"`{cause}`", *(str(row[key]) for key in ("means", "after", "by", "do"))])
-        for cause, row in yaml.safe_load(ALARMS.read_text("utf-8")).items()
-    ]
-    return "\n".join([ALARMS_HEAD, "|---|---|---|---|---|", *rows]) + "\n"
-
-
-def with_alarms(page: str) -> str:
-    """The page with the table as it should be, in the place of the one that it has."""
-    before, _, rest = page.partition(ALARMS_HEAD)
-    _, blank, after = rest.partition("\n\n")
-    return before + alarms() + blank[1:] + after
 
 
 def _only(entry: Entry) -> str:
@@ -184,5 +161,3 @@ def _table(cells: list[str]) -> str:
 
 if __name__ == "__main__":
     TARGET.write_text(text(), encoding="utf-8")
-    page = with_alarms(OPERATIONS.read_text(encoding="utf-8"))
-    OPERATIONS.write_text(page, encoding="utf-8")

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from cluster.model import Cluster, Collector, Host, Script, Topic, Voter, Witness
-from cluster.settings import record_size
+from cluster.settings import disk, record_size
 from cluster.settings.catalogue import Catalogue, catalogue, fill
 from cluster.settings.protocol import newest
 
@@ -204,3 +204,18 @@ def _risk(cluster: Cluster, path: str) -> str | None:
 def _promise_risk(cluster: Cluster) -> str | None:
     keys = ("promise.retention_days", "promise.outage_days")
     return "; ".join(filter(None, (cluster.risks.get(key) for key in keys))) or None
+
+
+def demand(cluster: Cluster) -> disk.Demand:
+    """What the inventory's topics keep on each host's disk."""
+    kept = [
+        {row.name: row.value for row in topic_settings(cluster, t)} for t in cluster.topics.values()
+    ]
+    return disk.Demand(
+        bytes_per_day=cluster.promise.bytes_per_day,
+        retention_days=max((int(k["retention.ms"]) for k in kept), default=0) / disk.DAY_MS,
+        roll_days=max((int(k.get("segment.ms", disk.DAY_MS)) for k in kept), default=0)
+        / disk.DAY_MS,
+        replication=max((t.replication for t in cluster.topics.values()), default=1),
+        hosts=len(cluster.hosts),
+    )

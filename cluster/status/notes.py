@@ -24,6 +24,7 @@ MISSED = {
     "probe": "what hangs there is not restarted",
     "alert": "its alarms reach nobody",
     "guardian": "alone, its broker would take no writes",
+    "metrics": "Prometheus sees nothing of it",
 }
 
 

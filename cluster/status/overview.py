@@ -12,11 +12,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from cluster.files.layout import DATA
-from cluster.health.machines import demand, nearly_full
+from cluster.health.machines import nearly_full
 from cluster.model import Cluster, Collector, Host, Node, Script
 from cluster.observed.seen import MachineSeen, Snapshot
 from cluster.roll.due import Due
 from cluster.settings import disk
+from cluster.settings.values import demand
 
 PROMISED, WRITTEN = "promised", "written in the last day"
 ENDS = ("end", "stopped")

@@ -26,6 +26,9 @@ SUBCOMMANDS = {
     "sink": "standfast.collect.try_sink",
     "feed": "standfast.feed.command",
     "probe": "standfast.probe.probe",
+    "canary": "standfast.probe.canary",
+    "events": "standfast.timeline.journals",
+    "page": "standfast.page.serve",
     "alert": "standfast.alert.alert",
     "deregister": "standfast.servers.deregister",
     "guardian": "standfast.guardian.guardian",
@@ -50,6 +53,9 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   wait        wait until this host's Kafka or ZooKeeper is ready
   probe       watch this host's servers, and end one that hangs
   alert       hand this host's alarms on: to a command, or a webhook
+  canary      send a record through each broker, and print how long that took
+  events      print what happened on this machine, as JSON
+  page        serve the cluster's page, on a monitor
   gate        keep a server from starting on a damaged copy
   copies      print how far this broker's copies of partitions go
   ask         print what the cluster's Kafka and ZooKeeper say, as JSON

@@ -45,6 +45,8 @@ def _launcher(runner: str, main_class: str, arguments: str = "") -> bytes:
 
 def members(service: str) -> list[Member]:
     """The members under bin/ and config/ (ZooKeeper: conf/) of the archive of `service`."""
+    if service == "agent":
+        return []
     if service == "kafka":
         table, runner = KAFKA, "kafka-run-class.sh"
         scripts, folder = [runner, "kafka-server-start.sh"], "config"

@@ -37,7 +37,7 @@ def poison(it: Ground, planned: Planned) -> None:
         (host,) = planned.targets
         partition = _led_by(it, host)
         token = f"poison-{began}".encode()
-        _send(it.cluster, it.stream.topic, partition, token)
+        send_poison(it.cluster, it.stream.topic, partition, token)
         entry.say(f"in {it.stream.topic}/{partition}")
         wanted = Counter(of.dead_letter for of in it.stream.collectors.values())
 
@@ -154,7 +154,7 @@ def _sql(it: Ground, host: str, command: str) -> None:
     it.run(host, f"cd /; runuser -u postgres -- {psql}", 40)
 
 
-def _send(cluster: Cluster, topic: str, partition: int, key: bytes) -> None:
+def send_poison(cluster: Cluster, topic: str, partition: int, key: bytes) -> None:
     """One record with NAME for a header. Python's binding takes text alone for a name: the same
     library is asked directly.
     """

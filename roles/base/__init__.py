@@ -7,7 +7,6 @@ from pyinfra.api import deploy
 
 import roles
 from cluster.files.layout import SYSCTL
-from cluster.model import Database
 from cluster.releases import RELEASES
 from connect import cluster
 from roles.base.facts import kind
@@ -18,10 +17,15 @@ from roles.sets.operations import activate, stage
 @deploy("Install the packages")
 def install() -> None:
     """One operation for all machines: pyinfra would do two one after the other."""
-    names = [RELEASES[kind().release].java, "python3", "systemd-timesyncd|chrony|ntpsec|openntpd"]
-    names += ["nftables"] if cluster().firewall else []
-    database = isinstance(roles.machine(), Database)
-    packages(name="Install what is missing", names=["postgresql"] if database else names)
+    names = ["postgresql"] if "database" in host.groups else []
+    if "node" in host.groups:
+        names += [RELEASES[kind().release].java, "prometheus-node-exporter"]
+    if "monitor" in host.groups:
+        names += ["prometheus", "prometheus-alertmanager"]
+    if host.name in cluster().managed:
+        names += ["python3", "systemd-timesyncd|chrony|ntpsec|openntpd"]
+        names += ["nftables"] if cluster().firewall else []
+    packages(name="Install what is missing", names=names)
 
 
 @deploy("Prepare the host")
@@ -29,11 +33,16 @@ def configure() -> None:
     """Everything that the other roles' files and processes need to find."""
     addresses = {name: machine.address for name, machine in cluster().machines.items()}
     hosts_file(name="Name every machine in /etc/hosts", addresses=addresses)
-    if isinstance(roles.machine(), Database):
+    if host.name not in cluster().managed:
         return
     base = roles.rendered()["base"]
     stage(name="Stage the base's files", sets=[base])
-    commands = ["systemd-sysusers"]
+    commands = ["systemd-sysusers", *(_kernel() if "node" in host.groups else [])]
+    activate(name="Users, kernel settings, clock", wanted=base, then=" && ".join(commands))
+
+
+def _kernel() -> list[str]:
+    commands = []
     if kind().sysctl:
         commands.append(f"sysctl --quiet --load {SYSCTL}")
     else:
@@ -42,4 +51,4 @@ def configure() -> None:
         )
     if kind().clock:
         commands.append("systemctl enable --quiet systemd-time-wait-sync")
-    activate(name="Users, kernel settings, clock", wanted=base, then=" && ".join(commands))
+    return commands

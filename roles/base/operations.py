@@ -29,6 +29,9 @@ def packages(names: list[str]) -> Iterator[str]:
     if not missing:
         host.noop("every package is installed")
         return
+    # Debian starts these at once, open to everybody. Standfast has units of its own for them.
+    if masked := [f"{name}.service" for name in missing if name.startswith("prometheus")]:
+        yield f"systemctl mask --quiet --no-reload {' '.join(masked)}"
     for command in apt.packages._inner(packages=missing, update=True, no_recommends=True):
         yield unlocked(str(command))
 

@@ -51,7 +51,8 @@ def configure() -> None:
     for other in other_firewalls(cluster(), seen) if seen else []:
         logger.warning(f"[{host.name}] {other.what} is active as well: {other.look}")
     load(name="Load the rules, for a minute", wanted=wanted)
-    reach(name="Do the machines reach each other?", cluster=cluster())
+    if "node" in host.groups:
+        reach(name="Do the machines reach each other?", cluster=cluster())
     keep(name="Keep the rules, if they let this controller in", wanted=wanted)
 
 

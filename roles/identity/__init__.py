@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pyinfra import host
 from pyinfra.api import deploy
 
-import roles
-from cluster.model import Host, Witness
 from cluster.observed.seen import MachineSeen
 from cluster.renewal.certificates import foreign
 from cluster.security.identities import of_machine
@@ -18,8 +17,7 @@ from roles.identity.operations import remove, renew
 @deploy("Identities")
 def configure() -> None:
     """With `security` every program that connects to a server has one."""
-    machine = roles.machine()
-    assert isinstance(machine, Host | Witness)
+    machine = cluster().managed[host.name]
     if cluster().security:
         renew(name="Make and renew the identities", wanted=of_machine(cluster(), machine))
 

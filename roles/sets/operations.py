@@ -82,30 +82,38 @@ def archive(sets: list[FileSet]) -> bytes:
 
 
 @operation()
-def activate(wanted: FileSet, wait: str | None = None, then: str | None = None) -> Commands:
+def activate(
+    wanted: FileSet, wait: str | None = None, then: str | None = None, rolled: bool = True
+) -> Commands:
     """Bring a service up: on its staged set the first time, on the set it had where it merely
     stopped. `bring_up` says how.
     """
-    commands = bring_up(wanted, read(host), wait, then)
+    commands = bring_up(wanted, read(host), wait, then, rolled)
     if not commands:
         host.noop(f"{wanted.service} is up, or left to the roll")
     yield from commands
 
 
 def bring_up(
-    wanted: FileSet, seen: MachineSeen | None, wait: str | None = None, then: str | None = None
+    wanted: FileSet,
+    seen: MachineSeen | None,
+    wait: str | None = None,
+    then: str | None = None,
+    rolled: bool = True,
 ) -> list[str]:
     """The commands that bring a service up; none where it runs.
 
     `current` is moved only while the service was never healthy on it (`good` is not set): from then
     on only a roll moves it, and what does not run though another set is staged is the roll's too:
     it may be broken by the set that it has. `wait` is a command that returns when the service is
-    healthy, or fails with a sentence; `then` is run where the set's files took effect.
+    healthy, or fails with a sentence; `then` is run where the set's files took effect. A service
+    that is not `rolled` is restarted on each new set.
     """
     here = _there(seen).get(wanted.service, SetSeen())
     unit = seen.units.get(wanted.unit or "", {}) if seen else {}
     active, enabled = unit.get("ActiveState") == "active", unit.get("UnitFileState") == "enabled"
     first = here.good is None or (wanted.unit is None and here.current != wanted.fingerprint)
+    first = first or (not rolled and {here.good, here.current} != {wanted.fingerprint})
     left = wanted.unit is not None and not first and here.current != wanted.fingerprint
     links = {
         target: f"{SETS}/{wanted.service}/current/{name}" for name, target in wanted.links.items()
@@ -125,12 +133,12 @@ def bring_up(
         commands.append(link(wanted.service, wanted.fingerprint, "current"))
     for target, source in missing.items():
         commands.append(f"mkdir -p {target.rsplit('/', 1)[0]} && ln -sfn {source} {target}")
+    if wanted.unit:
+        commands.append(f"systemctl enable --quiet --no-reload {wanted.unit}")
     if links:
         commands.append("systemctl daemon-reload")
     if then:
         commands.append(then)
-    if wanted.unit:
-        commands.append(f"systemctl enable --quiet {wanted.unit}")
     if wanted.unit and (first or not (active or left)):
         # A first start that failed is tried again on what is staged now.
         word = "restart" if first and here.running != wanted.fingerprint else "start"

@@ -1,4 +1,4 @@
-"""`fab audit`: is each record of the log in the sinks? Changes nothing.
+"""`fab audit`: is each record of the log in the sinks? Changes nothing but its own metrics.
 
 Every host is asked that keeps a part of a sink (SQLite), or the first that answers (PostgreSQL).
 With --json one object:
@@ -37,6 +37,7 @@ from standfast.audit.together import Audit, together
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
+from tasks.audit.noted import note
 from tasks.audit.screen import show, times
 
 BUT_FOR_LETTERS = 3  # the exit code where all is whole but for dead letters
@@ -102,6 +103,8 @@ class Found:
 def main(collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool) -> int:
     """Audit, print it, and return the exit code; see Found."""
     found = audit(connect.begin("audit of"), collector, topic, since, until, ledger)
+    whole = not (topic or since or until or ledger)
+    note(found.cluster, found.audits, whole, len(found.unlogged))
     if as_json:
         print(json.dumps(as_object(found), indent=1))
     else:

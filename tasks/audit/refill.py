@@ -22,6 +22,7 @@ import tasks
 from cluster.model import Cluster
 from standfast.audit.together import Audit
 from standfast.ranges import Ranges
+from tasks import lock
 from tasks.audit import audit as auditing
 from tasks.audit.screen import many, show
 
@@ -53,6 +54,7 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
         return 0 if found.code == auditing.BUT_FOR_LETTERS else found.code
     if not (yes or cluster.is_lab or tasks.agreed("refill", f"bring {missing:,} records?")):
         connect.die("refill: nothing was changed", code=1)
+    lock.announce(cluster, f"a refill of {missing:,} records")
     try:
         return bring_all(cluster, console, found, missing, rate)
     except OSError as error:
@@ -76,6 +78,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     options = f"--dead-letters --rate {rate:g}" + (
         f" --topic {shlex.quote(topic)}" if topic else ""
     )
+    lock.announce(cluster, "a refill of dead letters")
     good = True
     try:
         for name in names:

@@ -33,11 +33,16 @@ def pack(backup: Backup) -> bytes:
     texts = {ABOUT: backup.about, TREE: backup.tree, SETS: backup.sets}
     parts = {name: json.dumps(of, indent=1).encode() for name, of in texts.items()}
     parts |= {f"{INVENTORY}{path.lstrip('/')}": of for path, of in backup.files.items()}
+    return tar_of(parts, backup.about["at"])
+
+
+def tar_of(parts: Mapping[str, bytes], at: float) -> bytes:
+    """Files by name as a tar.gz, for their owner alone; `at` is their time, in Unix seconds."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
         for name, content in parts.items():
             info = tarfile.TarInfo(name)
-            info.size, info.mode, info.mtime = len(content), MODE, int(backup.about["at"])
+            info.size, info.mode, info.mtime = len(content), MODE, int(at)
             tar.addfile(info, io.BytesIO(content))
     return buffer.getvalue()
 

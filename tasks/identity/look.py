@@ -31,7 +31,7 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
     """
     seen = _machines(cluster)
     serve = servers(cluster, seen.machines)
-    needs = machines.look(cluster, seen.machines if processes else ())
+    needs = machines.look(cluster, seen.machines.keys() & cluster.nodes.keys() if processes else ())
     now, unasked = datetime.now(UTC), dict(seen.unasked)
     found = here(cluster, now)
     for name, machine in seen.machines.items():
@@ -39,7 +39,7 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
         if isinstance(answer, OSError) or isinstance(need, OSError):
             unasked[name] = str(answer if isinstance(answer, OSError) else need)
             continue
-        node, units = cluster.nodes[name], cluster.units(name)
+        node, units = cluster.managed[name], cluster.units(name)
         for one in identities.of_machine(cluster, node):
             pem = machine.identities.get(one.name, {}).get(OWN, "")
             shows = {place: answer[place] for place in listeners(cluster, node).get(one.name, ())}
@@ -63,14 +63,15 @@ def held_by(cluster: Cluster) -> Snapshot:
 
 
 def _machines(cluster: Cluster) -> Snapshot:
-    return snapshot(ask.everything(cluster, {n: [] for n in cluster.present}, ["machines"], False))
+    names = cluster.there(cluster.managed)
+    return snapshot(ask.everything(cluster, {n: [] for n in names}, ["machines"], False))
 
 
 def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError]:
     """What asking/shown.py prints on each machine, of its own servers."""
 
     def one(name: str) -> Shown:
-        places = [p for of in listeners(cluster, cluster.nodes[name]).values() for p in of]
+        places = [p for of in listeners(cluster, cluster.managed[name]).values() for p in of]
         try:
             answer: Shown = json.loads(
                 connect.run(cluster, name, shlex.join(["python3", "-c", SHOWN, *places]))

@@ -37,7 +37,7 @@ def main(which: str) -> int:
     cluster = begun("renew", "renewal in")
     here, there = chosen(cluster, which)
     if not here and not there:
-        known = {i.name for node in cluster.nodes.values() for i in of_machine(cluster, node)}
+        known = {i.name for node in cluster.managed.values() for i in of_machine(cluster, node)}
         hint = did_you_mean(which, known) or f"; there are {', '.join(sorted(known))}"
         connect.die(f"renew {which}: no such identity{hint}", code=2)
     try:
@@ -56,7 +56,8 @@ def chosen(cluster: Cluster, which: str) -> tuple[list[Identity], dict[str, list
     def of(ones: Sequence[Identity]) -> list[Identity]:
         return [one for one in ones if which in (ALL, one.name, one.common)]
 
-    machines = {name: of(of_machine(cluster, node)) for name, node in cluster.present.items()}
+    there = cluster.there(cluster.managed)
+    machines = {name: of(of_machine(cluster, machine)) for name, machine in there.items()}
     return of(look.kept(cluster)), {name: ones for name, ones in machines.items() if ones}
 
 
@@ -83,7 +84,8 @@ def _renew(
             connect.run(cluster, old.machine, f"systemctl restart --no-block {unit}")
     # While certificates had ended the cluster is not whole, and no gate would open.
     stopped = 0
-    if not (waiting or failed or any(old.ended(began) for old in before)):
+    lacking = failed.keys() & cluster.nodes.keys()
+    if not (waiting or lacking or any(old.ended(began) for old in before)):
         stopped = restart_consumers(cluster, held, "fab renew")
     found, unasked = look.everything(cluster)
     show(found, {**unasked, **{name: str(why) for name, why in failed.items()}})

@@ -102,7 +102,7 @@ def _settle(cluster: Cluster) -> None:
         raise OSError(f"every machine has to take part, and {name} could not be asked: {why}")
     there = {}
     for name, machine in seen.machines.items():
-        wanted = of_machine(cluster, cluster.nodes[name])
+        wanted = of_machine(cluster, cluster.managed[name])
         if lacks := due(wanted, machine.identities, signs.certificates, now):
             there[name] = list(lacks)
     for error in renew.give(cluster, there).values():

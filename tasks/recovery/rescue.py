@@ -30,6 +30,7 @@ from cluster.roll.commands import tool
 from cluster.words import listed
 from standfast import clients
 from standfast.servers import ask_kafka, registered
+from tasks import lock
 from tasks.recovery import ensemble
 from tasks.recovery.screen import last_chance, show
 
@@ -87,6 +88,7 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
     prompt = "type the partitions whose records are given up: "
     if not (yes or tasks.typed("rescue", prompt, wanted)):
         connect.die("rescue: not the partitions that would lose records; nothing was changed")
+    lock.announce(cluster, f"a rescue of {listed(wanted)}")
     _elect(cluster, console, [(one, plans[one.name]) for one in found if one.name in wanted])
     return 0 if len(wanted) == len(found) else 1
 

@@ -33,7 +33,7 @@ def main(yes: bool) -> int:
     sets = rendered(cluster)
     try:
         with Lock(cluster, cluster.present, "a prune"):
-            wrong = old(cluster, cluster.present)
+            wrong = old(cluster, cluster.there(cluster.managed))
             seen = snapshot(ask.everything(cluster, sets, ("machines", "voters", "topics")))
             wrong |= {name: f"{name}: {why}" for name, why in seen.unasked.items()}
             there = {name: found for name, m in seen.machines.items() if (found := aside(m))}

@@ -11,8 +11,8 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from cluster.health.machines import demand
 from cluster.model import AIDES, WITNESSED
+from cluster.settings.values import demand
 from cluster.sizes import show_size
 from cluster.status.overview import WRITTEN, HostView, Lag, Overview, Process
 from cluster.words import listed
@@ -97,7 +97,11 @@ def _rows(status: Status) -> list[tuple[str, Cell]]:
         ("disk days left", _of_broker(_disk)),
         (UPTIME, lambda _: Text()),
     ]
-    return rows + [(f"  {', '.join(names)}", _service(*names)) for names in _together(status)]
+    return rows + [(f"  {_label(names)}", _service(*names)) for names in _together(status)]
+
+
+def _label(names: tuple[str, ...]) -> str:
+    return ", ".join(names[:2]) + (f", {len(names) - 2} more" if names[2:] else "")
 
 
 def _together(status: Status) -> list[tuple[str, ...]]:

@@ -80,6 +80,7 @@ def strays(cluster: Cluster, places: Mapping[str, Collection[Place]]) -> dict[st
     wall = Firewall(controllers=())
     servers = {port for way in entrances(cluster, wall) for port in way.ports}
     sinks = {sink.port for sink in cluster.sinks.values() if isinstance(sink, PostgresqlSink)}
+    sinks |= {one.ports[of] for one in cluster.monitors.values() for of in ("page", "prometheus")}
     found = {}
     for name, there in places.items():
         known = {connect.way(cluster, name)[1], *(servers if name in cluster.nodes else sinks)}

@@ -30,7 +30,7 @@ def topic(
     """
     from confluent_kafka.admin import NewTopic
 
-    _delete(cluster, name)
+    delete(cluster, name)
     config = {key.replace("_", "."): value for key, value in settings.items()}
     if isinstance(replication, int):
         made = NewTopic(name, num_partitions=3, replication_factor=replication, config=config)
@@ -42,10 +42,10 @@ def topic(
     try:
         yield name
     finally:
-        _delete(cluster, name)
+        delete(cluster, name)
 
 
-def _delete(cluster: Cluster, name: str) -> None:
+def delete(cluster: Cluster, name: str) -> None:
     """Delete a topic, if it is there; the controller may be one that was just elected."""
     from confluent_kafka import KafkaException
 

@@ -1,109 +1,354 @@
-"""Each alarm that a lab can bring about is told by the inventory's command, and so is its end.
+"""Each row of cluster/alarms.yml is brought about on the lab: its rule fires, and whoever is to be
+woken is told by the inventory's command. `ensemble` is in test_last_stand.py.
 
-`clock` and the gates' causes are not here: a lab's hosts share this machine's clock, and the damage
-of a copy has drills of its own. `ensemble` and `last-stand` by hand: test_last_stand.py.
+Most delays are minutes, so faults that do not touch each other are done at once. The tests go on
+from each other, in the order of this file, under one load.
+
+Over 300 lines: it is the one list of how each alarm is brought about.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+import os
+import re
+import shlex
+import time
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 
 import pytest
+from confluent_kafka import TopicPartition
 
 import connect
-from drills.faults.disks import NEARLY
-from drills.ground import DATABASE, Ground
-from drills.wait import NotYet, now, wait_until
-from tests.drills.own_topic import topic
+from cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS
+from cluster.model import Cluster
+from cluster.monitoring.rules import SCRAPE, Alarm, alarms
+from cluster.reassignment.throttle import COPIES
+from drills import monitor
+from drills.deploys import deploy
+from drills.fab import fab
+from drills.faults.damage import FLIP
+from drills.faults.disks import FREE, NEARLY
+from drills.faults.mistakes import send_poison
+from drills.ground import DATABASE, DROPIN, Ground
+from drills.wait import LONG, NotYet, wait_until
+from lab.machine import Lab
+from standfast.page import history
+from standfast.records import FEED_HEADER, SEQUENCE_HEADER
+from tasks.monitoring.gather import TOOL
+from tasks.roll.dynamic import alter_topic
+from tests.drills.conftest import loaded
+from tests.drills.own_topic import delete, fill, topic
+from tests.lab.conftest import Figure
 
+pytestmark = pytest.mark.drill
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
-DELAY = 600.0  # seconds: the longest delay of cluster/alarms.yml is five minutes
-THRICE = "for n in 1 2 3; do systemctl kill -s KILL consumer-large-trades; sleep 11; done"
+DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
+LETTERS = "trades.dead-letter"
+FLIPS = f"python3 -c {shlex.quote(FLIP)}"
 
 
-def script(text: str, *hosts: str) -> Callable[[Ground], object]:
-    """Runs a shell script on hosts."""
-    return lambda it: [it.run(host, text, 90) for host in hosts]
+def row(cause: str) -> Alarm:
+    return next(one for one in alarms() if re.fullmatch(one.pattern, cause))
 
 
-@dataclass(frozen=True)
-class Case:
-    """What is done, and the causes that must be told of. `topics`: each with the one partition's
-    brokers. `ends`: whether the end is waited for.
-    """
+class Drill:
+    """The lab under its load, and since when each cause is brought about."""
 
-    do: Callable[[Ground], object]
-    causes: tuple[str, ...]
-    topics: Mapping[str, list[int]] = field(default_factory=dict)
-    ends: bool = True
+    def __init__(self, it: Ground, figure: Figure) -> None:
+        self.it, self.cluster, self._figure = it, it.cluster, figure
+        self.since: dict[str, float] = {}
+        self.undo = ExitStack()
 
+    def brings(self, *causes: str) -> None:
+        """What follows brings these about."""
+        self.since |= dict.fromkeys(causes, time.time())
 
-CASES = {
-    "a broker hangs": Case(script("systemctl kill -s STOP kafka", "kafka2"), ("hang-kafka",)),
-    "a disk fills": Case(script(NEARLY, "kafka1"), ("disk",)),
-    "two machines are off": Case(lambda it: it.cut("kafka2", "kafka3"), ("last-stand",)),
-    "no quorum": Case(
-        script("systemctl stop zookeeper", "kafka3", "witness1", "witness2"), ("no-quorum",)
-    ),
-    "a machine is off": Case(
-        lambda it: it.cut("kafka3"),
-        ("away-kafka3", "partitions-offline", "under-min-isr"),
-        {"alarms-one": [3], "alarms-two": [2, 3]},
-    ),
-    "a sink is away": Case(
-        script(f"systemctl stop {DATABASE}", "db1"), ("sink-away-archive", "late-archive")
-    ),
-    "a unit dies again and again": Case(
-        script(THRICE, "kafka1"), ("restarts-consumer-large-trades",), ends=False
-    ),
-}
+    def do(self, host: str, script: str, undo: str = "true") -> None:
+        """Run a script on a host, and another at the test's end."""
+        self.undo.callback(self.it.run, host, undo, LONG)
+        self.it.run(host, script, LONG)
 
+    def alter(self, name: str, setting: str, value: str, before: str | None = None) -> None:
+        """Change a topic's setting until the test's end."""
+        self.undo.callback(alter_topic, self.cluster, name, {setting: before})
+        alter_topic(self.cluster, name, {setting: value})
 
-def told(it: Ground, since: int, state: str) -> set[tuple[str, str]]:
-    """Host and cause of each message of a state ("alarm", "over") that the command was given after
-    `since` (Unix ms). A machine that is off is left out.
-    """
-    began = datetime.fromtimestamp(since // 1000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    answers = connect.each(it.cluster.voters, lambda host: it.run(host, f"cat {TOLD}; true"))
-    lines = "\n".join(text for text in answers.values() if isinstance(text, str)).splitlines()
-    return {
-        (message["host"], message["cause"])
-        for message in (json.loads(line) for line in lines if line)
-        if message["state"] == state and message["at"] >= began
-    }
+    def send(self, name: str, value: bytes, partition: int = 0, **more: object) -> None:
+        """One record."""
+        producer = connect.producer(self.cluster, {})
+        producer.produce(name, value, partition=partition, **more)
+        assert producer.flush(LONG) == 0
 
+    def told(self, state: str) -> dict[tuple[str, str], float]:
+        """When each machine that is on first told of each cause: "alarm", or "over"."""
+        answers = connect.each(self.cluster.managed, lambda h: self.it.run(h, f"cat {TOLD}; true"))
+        text = "".join(text for text in answers.values() if isinstance(text, str))
+        found: dict[tuple[str, str], float] = {}
+        for said in map(json.loads, re.findall(r'\{"cluster".*"\}$', text, re.M)):
+            at = datetime.fromisoformat(said["at"]).timestamp()
+            if said["state"] == state and at + 1 >= self.since.get(said["cause"], at + 9):
+                found.setdefault((said["host"], said["cause"]), at)
+        return found
 
-@pytest.mark.drill
-@pytest.mark.parametrize("name", CASES)
-def test_somebody_is_told_of_it_and_of_its_end(ground: Ground, name: str) -> None:
-    case, began = CASES[name], now()
-    # A power cut of an earlier drill may have torn its last line.
-    connect.each(ground.cluster.voters, lambda host: ground.run(host, f"truncate -c -s 0 {TOLD}"))
-    with ExitStack() as topics:
-        for of, brokers in case.topics.items():
-            topics.enter_context(topic(ground.cluster, of, brokers))
+    def heard(self, *causes: str, beside: Callable[[], object] = dict) -> None:
+        """Wait until their rules fire, and somebody is told of those that wake."""
 
-        def heard() -> set[tuple[str, str]]:
-            found = {one for one in told(ground, began, "alarm") if one[1] in case.causes}
-            if missing := set(case.causes) - {cause for _, cause in found}:
-                raise NotYet(f"nobody was told of {', '.join(sorted(missing))}")
-            return found
-
-        try:
-            case.do(ground)
-            found = wait_until(heard, DELAY, f"{', '.join(case.causes)} to be told", every=5)
-        finally:
-            problems = ground.heal()
-        assert not problems
-
-        def ended() -> bool:
-            if open_still := found - told(ground, began, "over"):
-                raise NotYet(f"the end was not told: {sorted(open_still)}")
+        def look() -> bool:
+            beside()
+            fired = {c: monitor.fired(self.cluster, self.since[c]).get(c) for c in causes}
+            if silent := [cause for cause, at in fired.items() if not at]:
+                raise NotYet(f"no rule fires for {silent}")
+            told = {c: at for (_, c), at in sorted(self.told("alarm").items(), key=lambda t: -t[1])}
+            if untold := [c for c in causes if row(c).severity == "critical" and c not in told]:
+                raise NotYet(f"nobody was told of {untold}")
+            for cause, at in fired.items():
+                of, began = (
+                    ("alarm", told[cause]) if row(cause).own else ("fault", self.since[cause])
+                )
+                what = f"{cause}: from the {of} until its rule fires"
+                self._figure(what, at - began, row(cause).holds + SCRAPE)
             return True
 
-        if case.ends:
-            wait_until(ended, DELAY, "whoever was told to be told of the end", every=5)
+        wait_until(look, DELAY, f"{', '.join(causes)} to be heard of", every=3)
+
+    def ended(self, *causes: str) -> None:
+        """Wait until whoever was told of them is told of their end."""
+
+        def look() -> bool:
+            left = self.told("alarm").keys() - self.told("over").keys()
+            if still := sorted(one for one in left if one[1] in causes):
+                raise NotYet(f"the end was not told: {still}")
+            return True
+
+        wait_until(look, DELAY, "the ends to be told", every=5)
+
+
+def probe_with(*lines: str) -> str:
+    """The script that restarts a machine's probe with these lines more in its unit."""
+    folder = "/run/systemd/system/standfast-probe.service.d"
+    write = f"printf '%s\\n' '[Service]' {shlex.join(lines)} > {folder}/{DROPIN}"
+    again = "systemctl daemon-reload; systemctl restart --no-block standfast-probe"
+    return f"mkdir -p {folder}; {write}; {again}"
+
+
+@pytest.fixture(scope="module")
+def whole(
+    cluster: Cluster,
+    lab: Lab,
+    deployed: object,
+    figure: Figure,
+    tmp_path_factory: pytest.TempPathFactory,
+) -> Iterator[Drill]:
+    with loaded(cluster, lab, tmp_path_factory.mktemp("alarms")) as it:
+        # What an earlier drill raised within the hour would not be told again.
+        forget = f"systemctl stop standfast-alert; rm -f {TOLD} {ALERTS}"
+        anew = "systemctl start standfast-alert; systemctl try-restart 'consumer-*'"
+        connect.each(cluster.managed, lambda host: it.run(host, f"{forget}; {anew}", LONG))
+        found = Drill(it, figure)
+        # A lab shares this machine's clock. So a probe's kernel does not say how good it is.
+        found.brings("clock")
+        hidden = ("TemporaryFileSystem=/run/systemd", "BindPaths=/run/systemd/notify")
+        asks = "BindPaths=/run/systemd/private /run/systemd/system"
+        it.run("witness1", probe_with(*hidden, asks, "SystemCallFilter=~adjtimex clock_adjtime"))
+        try:
+            yield found
+        finally:
+            it.run("witness1", probe_with())
+
+
+@pytest.fixture
+def drill(whole: Drill) -> Iterator[Drill]:
+    with whole.undo:
+        yield whole
+    whole.it.in_sync()
+
+
+def test_all_servers_run_and_much_else_is_wrong(drill: Drill) -> None:
+    cluster, canary = drill.cluster, drill.cluster.canary.name
+    drill.undo.callback(deploy, cluster.path)  # it puts the topics' settings back
+    for partition in (0, 1):
+        drill.send(canary, b"1", partition)
+    drill.it.stream.caught_up()
+    drill.brings("sink-away-archive", "late-archive")
+    drill.do("db1", f"systemctl stop {DATABASE}", f"systemctl start {DATABASE}")
+    drill.brings("disk", "disk-fills")
+    drill.do("witness2", NEARLY, FREE)
+    drill.brings("throttle-left", "min-isr-differs")
+    drill.alter(LETTERS, COPIES[0], "0:1")
+    drill.alter(LETTERS, "min.insync.replicas", "1", "2")
+    _machines(drill)
+    _records(drill)
+    # The collector whose sink is away has not read these: one is deleted, the other damaged.
+    drill.send(canary, b"1")
+    admin = connect.admin(cluster)
+    for done in admin.delete_records([TopicPartition(canary, 0, -1)]).values():
+        done.result(LONG)
+    drill.send(canary, b"1")
+    drill.send(canary, os.urandom(500_000), 1)
+    drill.brings("canary", f"moved-{canary}", f"damaged-{canary}")
+    drill.do("kafka2", f"{FLIPS} active {canary} 1")
+    drill.alter(canary, "max.message.bytes", "1")
+    _audits(drill)
+    _too_much(drill)
+    drill.heard("sink-away-archive", "late-archive", "disk", "disk-fills", "canary")
+    drill.heard("throttle-left", "min-isr-differs")
+    drill.do("db1", f"systemctl start {DATABASE}")
+    drill.heard(f"moved-{canary}", f"damaged-{canary}")
+    drill.undo.close()
+    drill.brings(f"anew-{canary}")
+    delete(cluster, canary)
+    assert deploy(cluster.path).code == 0
+    drill.heard(f"anew-{canary}")
+    drill.ended("sink-away-archive", "late-archive", "disk", "stuck-trades", "certificate")
+
+
+def _machines(drill: Drill) -> None:
+    causes = ("certificate", "not-rolled", "probe", "other", "restarts-consumer-large-trades")
+    drill.brings(*causes, "stranger-collector")
+    short, staged = f"{IDENTITIES}/short", f"{SETS}/alert/staged"
+    make = "openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=short -days 2"
+    drill.do("kafka1", f"mkdir -p {short}; {make} -out {short}/identity.pem", f"rm -r {short}")
+    drill.do("kafka1", f"ln -sfn 0 {staged}; touch -h -d '2 days ago' {staged}")
+    drill.do("kafka3", probe_with("InaccessiblePaths=/usr/bin/openssl"), probe_with())
+    drill.do("kafka2", "logger -p crit -t standfast alarm other: by hand")
+    stranger = connect.consumer(drill.cluster, "collector")
+    stranger.subscribe([LETTERS])
+    try:
+        for _ in range(3):
+            drill.do("kafka1", "systemctl kill -s KILL consumer-large-trades")
+            stranger.consume(10_000, 5)
+        drill.heard(*causes, "stranger-collector", beside=lambda: stranger.poll(0))
+    finally:
+        stranger.close()
+    drill.do("kafka3", probe_with())
+
+
+def _records(drill: Drill) -> None:
+    drill.brings("dead-letters", "conflict-trades")
+    send_poison(drill.cluster, "trades", 0, b"poison")
+    same = {FEED_HEADER: f"twice-{time.time():.0f}", SEQUENCE_HEADER: "1"}
+    for content in (b'{"a": 1}', b'{"a": 2}'):
+        drill.send("trades", content, headers=same)
+    drill.heard("dead-letters", "conflict-trades")
+    drill.brings("stuck-trades")
+    drill.alter(LETTERS, "max.message.bytes", "1")
+    send_poison(drill.cluster, "trades", 0, b"poison")
+    drill.heard("stuck-trades")
+    alter_topic(drill.cluster, LETTERS, {"max.message.bytes": None})
+
+
+def _audits(drill: Drill) -> None:
+    """Of the sink that is away; then its note is made a week old."""
+    drill.brings("audit-failed", "audit-old")
+    assert fab(drill.cluster.path, "audit", "--collector=archive").code == 1
+    note, old = f"{METRICS}/audit-archive.prom", time.time() - 7 * 86_400
+    for host in drill.cluster.nodes:
+        drill.do(host, f"sed -i '/^standfast_audit_time/s/ .*/ {old}/' {note}", f"rm {note}")
+    drill.heard("audit-failed", "audit-old")
+
+
+def _too_much(drill: Drill) -> None:
+    with topic(drill.cluster, "alarms-much", [1], min_insync_replicas="1") as name:
+        drill.send(name, b"1")
+        asked = (monitor.address(drill.cluster), f'kafka_received_bytes_total{{topic="{name}"}}')
+        wait_until(lambda: history.ask(*asked), LONG, "the topic to be scraped", every=2)
+        drill.brings("above-promise")
+        fill(drill.cluster, name, 1, drill.cluster.promise.bytes_per_day)
+        drill.heard("above-promise")
+
+
+def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
+    cluster, it = drill.cluster, drill.it
+    for name, brokers in {"one": [3], "two": [1, 3], "other": [2, 3]}.items():
+        drill.undo.enter_context(topic(cluster, f"alarms-{name}", brokers))
+    drill.undo.callback(it.boot, cluster.hosts)
+    causes = ("away-kafka3", "partitions-offline", "under-min-isr")
+    drill.brings(*causes, "under-replicated", "not-scraped")
+    it.cut("kafka3")
+    it.flows()
+    drill.brings("feed-waits")
+    feed = f"{TOOL} feed --bootstrap {cluster.bootstrap} --topic alarms-one --generate 0 --rate 1"
+    run = f"systemd-run --collect -u drill-feed {feed} --drain 0 --metrics {METRICS}/feed.prom"
+    drill.do("witness2", run, "systemctl stop drill-feed")
+    monitor.shows(cluster, "down")  # alarms-one cannot be written
+    _no_controller(drill)
+    drill.heard(*causes, "under-replicated", "not-scraped", "feed-waits")
+    drill.brings("last-stand", "offline", "min-isr-lowered")
+    it.cut("kafka2")
+    drill.heard("last-stand", "offline")
+    it.boot(["kafka3"])
+    drill.heard("min-isr-lowered")
+    it.boot(["kafka2"])
+    drill.ended(*causes, "last-stand", "offline", "min-isr-lowered")
+
+
+def _no_controller(drill: Drill) -> None:
+    """ZooKeeper names a broker that there is not."""
+
+    def as_broker(call: str) -> None:
+        servers = drill.cluster.zookeeper_connect.split(",")
+        code = f"from standfast.clients import *; z = zookeeper({servers}); z.start(); z.{call}"
+        python = f"env PYTHONPATH={TOOL.removesuffix('bin/standfast')}lib python3"
+        drill.it.run("kafka1", f"runuser -u kafka -- {python} -c {shlex.quote(code)}")
+
+    drill.brings("controllers")
+    as_broker("""set("/controller", b'{"version": 1, "brokerid": 99, "timestamp": "0"}')""")
+    try:
+        drill.heard("controllers")
+    finally:
+        as_broker('delete("/controller")')
+
+
+def test_a_clock_that_nobody_vouches_for(drill: Drill) -> None:
+    drill.heard("clock")
+
+
+def test_servers_hang(drill: Drill) -> None:
+    drill.brings("hang-kafka", "hang-zookeeper")
+    drill.do("kafka2", "systemctl kill -s STOP kafka")
+    drill.do("witness2", "systemctl kill -s STOP zookeeper")
+    drill.heard("hang-kafka", "hang-zookeeper")
+    drill.ended("hang-kafka", "hang-zookeeper")
+
+
+def test_the_gates_hold_servers_back(drill: Drill) -> None:
+    """The only copy of a partition is damaged; then it is whole again, and another is not."""
+    name = drill.undo.enter_context(
+        topic(drill.cluster, "alarms-gate", [2], min_insync_replicas="1")
+    )
+    drill.send(name, os.urandom(5000))
+    drill.brings("gate-zookeeper", "gate-clock", "gate-kafka", "mended-kafka")
+    drill.do("witness2", f"{FLIPS} zookeeper -; systemctl kill -s KILL zookeeper")
+    ran, flip = f"{DATA}/replication-offset-checkpoint", f"{FLIPS} active {name} 0"
+    stands = f"systemctl kill -s STOP kafka; touch -d '30 days ago' {ran}"
+    drill.do("kafka2", f"{stands}; {flip}; systemctl kill -s KILL kafka")
+    try:
+        drill.heard("gate-zookeeper", "gate-clock")
+        drill.do("kafka2", f"touch {ran}")
+        drill.heard("gate-kafka")
+    finally:
+        drill.do("kafka2", f"touch {ran}; {FLIPS} active trades 0; {flip}")
+    drill.heard("mended-kafka")
+    drill.ended("gate-clock", "gate-kafka")
+
+
+def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
+    drill.brings("no-quorum")
+    for host in ("kafka3", "witness1", "witness2"):
+        drill.do(host, "systemctl stop zookeeper", "systemctl start zookeeper")
+    drill.heard("no-quorum")
+    drill.undo.close()
+    drill.brings("unreachable")
+    for host in drill.cluster.nodes:
+        drill.do(host, "systemctl stop standfast-metrics", "systemctl start standfast-metrics")
+    drill.heard("unreachable")
+    monitor.shows(drill.cluster, "unreachable")
+    drill.undo.close()
+    drill.ended("no-quorum", "unreachable")
+
+
+def test_that_was_every_row(whole: Drill) -> None:
+    assert {one.cause for one in alarms()} - {row(c).cause for c in whole.since} == {"ensemble"}

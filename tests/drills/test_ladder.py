@@ -5,8 +5,10 @@ The tests go on from each other, in the order of this file.
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -126,6 +128,14 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
         )
         assert runs == live != waiting, f"{host} came back on what was merely staged"
     assert deploy(cluster.path).code == 0
+
+
+def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:
+    since = datetime.fromtimestamp(ground.entries[0].at // 1000).isoformat()
+    done = fab(ground.cluster.path, "timeline", f"--since={since}")
+    assert done.code == 0, done.text
+    story = ("min ISR lowered for", "begins a deploy", "the machine has booted", "mended-kafka")
+    assert re.search(".*".join(story), done.text, re.S), done.text
 
 
 def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figure) -> None:

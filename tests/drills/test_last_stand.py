@@ -13,7 +13,7 @@ import pytest
 
 import connect
 from cluster.model import Cluster
-from drills import hosts
+from drills import hosts, monitor
 from drills.fab import Done, Running, fab
 from drills.ground import Ground
 from drills.judge import copies
@@ -177,6 +177,11 @@ def test_the_others_come_back_one_at_a_time_and_the_last_ends_it(
         cluster.voters, lambda n: connect.run(cluster, n, "ls -A /etc/standfast/ensemble || true")
     )
     assert not any(str(files).strip() for files in left.values()), left
+
+
+def test_prometheus_has_fired_its_rules(cluster: Cluster, stream: Stream) -> None:
+    since = min(min(times) for times in stream.history.at.values()) / 1000
+    assert monitor.fired(cluster, since).keys() >= {"ensemble", "last-stand"}
 
 
 def test_nothing_is_lost_and_all_copies_are_equal(cluster: Cluster, stream: Stream) -> None:

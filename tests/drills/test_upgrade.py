@@ -80,7 +80,7 @@ def versions(cluster: Cluster) -> set[str]:
     """
     look = "sh -c 'ps -ww -C java -o args= | grep -v Xshare:dump'"
     said = everywhere(cluster.hosts, lambda host: connect.run(cluster, host, look))
-    return set(re.findall(r"/opt/standfast/(\w+/[\d.]+)-", "".join(said.values())))
+    return set(re.findall(r"/opt/standfast/((?:kafka|zookeeper)/[\d.]+)-", "".join(said.values())))
 
 
 def test_an_upgrade_there_and_back_loses_no_record(

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster.model import Cluster
+from cluster.model import Cluster, Monitor
 from lab.machine import Lab
 
 SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
@@ -26,20 +26,20 @@ def answered(source: str, place: tuple[str, int]) -> bool:
 
 
 def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster, lab: Lab) -> None:
-    """The database's machine has no firewall: there the same knocks find every door open."""
     assert cluster.firewall
     ports, controller = cluster.ports, str(lab.plan.controller)
     client, stranger = cluster.firewall.clients[0], str(lab.plan.controller + 2)
     declared = {
-        controller: {22, ports.kafka, ports.zookeeper},
+        controller: {22, ports.kafka, ports.zookeeper, ports.metrics},
         client: {ports.kafka},
         stranger: set(),
     }
+    shown = {controller: {22, Monitor.ports["page"], Monitor.ports["prometheus"]}}
     tried = [
         (source, name, port)
         for source in declared
-        for name in cluster.machines
-        for port in (22, 8080, *vars(ports).values())
+        for name in cluster.managed
+        for port in (22, 8080, *vars(ports).values(), *Monitor.ports.values())
     ]
 
     def knock(source: str, name: str, port: int) -> bool:
@@ -56,6 +56,6 @@ def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster
     finally:
         addresses("delete")
     assert found == {
-        (source, name, port): name in cluster.databases or port in declared[source]
+        (source, name, port): port in (declared if name in cluster.nodes else shown).get(source, ())
         for source, name, port in tried
     }

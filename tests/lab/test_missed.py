@@ -189,6 +189,8 @@ def test_what_each_sink_lacks_is_named_and_that_alone_is_brought(
         done = fab("refill")
         assert f"brought {2 * HOLE} of {2 * HOLE} records" in done.stdout, done.stdout + done.stderr
         assert done.returncode == 0
+        said = connect.run(cluster, host, "journalctl -q -o cat -t standfast --facility authpriv")
+        assert f"begins: a refill of {2 * HOLE} records by " in said
         again = fab("refill")
         assert "nothing to bring" in again.stdout
         assert again.returncode == 1, "a changed and a stray record are still there"

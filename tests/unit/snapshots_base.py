@@ -12,6 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from cluster.model import UNITS
 from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import snapshot
 from cluster.roll.due import due, not_staged
@@ -51,6 +52,12 @@ def _filled(name: str) -> dict[str, Any]:
     found: dict[str, Any] = json.loads(_text(name))
     rendered = found.pop("rendered")
     for host, machine in found["machines"].items():
+        if "alert" in machine.get("sets", {}) and "metrics" not in machine["sets"]:
+            # Captured before there were metrics: that service fares as the alert service did.
+            rendered[host]["metrics"] = rendered[host]["alert"]
+            machine["sets"]["metrics"] = dict(machine["sets"]["alert"])
+            if units := machine.get("units"):
+                units[UNITS["metrics"]] = dict(units[UNITS["alert"]])
         for wanted in verify_base.sets(host):
             here = machine.get("sets", {}).get(wanted.service)
             if here is None:

@@ -34,6 +34,7 @@ GB = 10**9
 ARTIFACTS = Artifacts(
     kafka=Artifact("/opt/standfast/kafka/k"),
     zookeeper=Artifact("/opt/standfast/zookeeper/z"),
+    agent=Artifact("/opt/standfast/agent/a", version="1"),
     host=Artifact("/opt/standfast/host/h", link="/opt/standfast/host/current"),
 )
 
@@ -87,7 +88,7 @@ def shown(text: str) -> dict[str, str]:
         elif name in unitfile.LISTS:
             value = " ".join(values)
         elif name == "MemoryMax":
-            value = str(2**30)
+            value = str(int(value[:-1]) * {"M": 2**20, "G": 2**30}[value[-1]])
         found[key] = value
     return found
 
@@ -124,7 +125,9 @@ def machine(name: str = "kafka1", **changes: Any) -> MachineSeen:
         folders={path: FolderSeen(user, 0o750) for path, user in owners.items()},
         disks={DATA: DiskSeen(5 * GB, 4 * GB, GB // 2, "ext4", ("rw", "relatime"))},
         listeners=_listeners(voter, pids),
-        whole=frozenset(a.path for a in (ARTIFACTS.kafka, ARTIFACTS.zookeeper, ARTIFACTS.host)),
+        whole=frozenset(
+            a.path for a in (ARTIFACTS.kafka, ARTIFACTS.zookeeper, ARTIFACTS.host, ARTIFACTS.agent)
+        ),
         sysctl={"vm.swappiness": Sysctl("1", True), "vm.max_map_count": Sysctl("262144", True)},
         meta_properties={"cluster.id": "abc", "broker.id": "1"},
         synchronised=True,
@@ -136,7 +139,10 @@ def machine(name: str = "kafka1", **changes: Any) -> MachineSeen:
 def _listeners(voter: Voter, pids: dict[str, int]) -> tuple[Listener, ...]:
     servers = [(2181, "zookeeper.service"), (3888, "zookeeper.service")]
     servers += [(9092, "kafka.service")] if isinstance(voter, Host) else []
+    servers += [(9140, "standfast-metrics.service")]
     found = [Listener(voter.address, port, "java", pids[unit]) for port, unit in servers]
+    for server, port in lab().agents(voter.name).items():
+        found.append(Listener("127.0.0.1", port, "java", pids[f"{server}.service"]))
     return (*found, Listener("*", 22, "sshd", 1))
 
 

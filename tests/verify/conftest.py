@@ -14,10 +14,22 @@ from tests.verify import machines
 from tests.verify.looks import Looks
 
 GROUPS = (
-    "services", "files", "security", "ensemble", "brokers", "topics", "machine", "own", "canary",
+    "services", "files", "security", "ensemble", "brokers", "topics", "machine", "metrics", "own",
+    "canary",
 )  # fmt: skip
 # What names a machine in a check.
-PLACES = ("node", "secured", "walled", "voter", "broker", "machine", "database")
+PLACES = (
+    "node",
+    "secured",
+    "closed",
+    "walled",
+    "voter",
+    "broker",
+    "machine",
+    "database",
+    "monitor",
+    "managed",
+)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -30,8 +42,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     cluster = connect.cluster()
     each = {
         "node": list(cluster.present),
-        "secured": list(cluster.present if cluster.security else ()),
-        "walled": list(cluster.present if cluster.firewall else ()),
+        "secured": list(cluster.there(cluster.managed) if cluster.security else ()),
+        "closed": list(cluster.present if cluster.security else ()),
+        "managed": list(cluster.there(cluster.managed)),
+        "monitor": list(cluster.there(cluster.monitors)),
+        "walled": list(cluster.there(cluster.managed) if cluster.firewall else ()),
         "voter": list(cluster.there(cluster.voters)),
         "broker": list(cluster.there(cluster.hosts)),
         "machine": list(cluster.there(cluster.machines)),

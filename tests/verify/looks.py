@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from asking import ask
 from cluster.files.render import Artifacts, FileSet, file_sets
-from cluster.model import Cluster, Machine, Node
+from cluster.model import Cluster, Machine
 from cluster.observed import snapshot
 from cluster.observed.seen import (
     BrokerSeen,
@@ -31,13 +31,13 @@ class Looks:
     def __init__(self, cluster: Cluster, artifacts: Artifacts) -> None:
         self.cluster = cluster
         self.artifacts = artifacts
-        self._sets = {n: file_sets(cluster, v, artifacts) for n, v in cluster.nodes.items()}
+        self._sets = {n: file_sets(cluster, v, artifacts) for n, v in cluster.managed.items()}
         many = 2 * len(cluster.machines) + len(cluster.nodes) + len(cluster.hosts) + 3
         self._pool = ThreadPoolExecutor(max_workers=many)
         start, there = self._pool.submit, cluster.there
         # The canary first: it needs the longest, and the others' answers do not wait for it.
         self._canary = start(canary.fly, cluster, artifacts)
-        self._machines = {n: start(self._look, v) for n, v in cluster.present.items()}
+        self._machines = {n: start(self._look, v) for n, v in there(cluster.managed).items()}
         self._clocks = {n: start(self._clock, m) for n, m in there(cluster.machines).items()}
         port = cluster.ports.zookeeper
         address = {n: f"{v.address}:{port}" for n, v in there(cluster.voters).items()}
@@ -90,7 +90,7 @@ class Looks:
         """Let go of whatever is still being asked."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
-    def _look(self, machine: Node) -> MachineSeen:
+    def _look(self, machine: Machine) -> MachineSeen:
         paths = machines.archives(self.cluster, machine, self.artifacts)
         owners = machines.owners(self.cluster, machine)
         return machines.look(self.cluster, machine, self._sets[machine.name], paths, owners)

@@ -125,7 +125,7 @@ def owners(cluster: Cluster, machine: Machine) -> dict[str, str]:
 
 def archives(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[str]:
     """Where the archives of a host or a witness are unpacked."""
-    paths = [artifacts.host.path]
+    paths = [artifacts.host.path, *([artifacts.agent.path] if cluster.agents(machine.name) else [])]
     if machine.name in cluster.voters:
         paths.append(artifacts.zookeeper.path)
     if isinstance(machine, Host):

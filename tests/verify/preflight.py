@@ -29,7 +29,7 @@ from tests.verify.outcome import UNASKED, UNSETTABLE, told, unset
 from tests.verify.table import FAILED, NOTED, PASSED, UNSET, Result, show
 
 # No archive need be built for a look: which files there will be is what counts.
-UNBUILT = Artifacts(Artifact("/opt/kafka"), Artifact("/opt/zookeeper"), Artifact("/opt/host"))
+UNBUILT = Artifacts(*(Artifact(f"/opt/{name}") for name in ("kafka", "zookeeper", "host", "agent")))
 GROUPS = ("ssh", "machine", "there", "network", "noted")
 
 
@@ -68,7 +68,7 @@ class Preflight:
 
     def ssh(self) -> None:
         """Is there a way in?"""
-        of, user = self.cluster.present, self.cluster.ssh.user
+        of, user = self.cluster.there(self.cluster.managed), self.cluster.ssh.user
         # What `true` prints is a greeting, and would stand in every answer.
         printed = connect.each(
             of, lambda name: machines.run(self.cluster, of[name], "true", sudo=False)

@@ -6,6 +6,10 @@ import socket
 import ssl
 import struct
 import time
+from contextlib import closing
+from functools import partial
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 
 from confluent_kafka import KafkaError, KafkaException
@@ -32,6 +36,19 @@ def let_in(address: str, question: bytes, authority: Path | None) -> bool:
         with socket.create_connection(_place(address), PATIENCE) as plain:
             return _answer(plain, address, question, authority) not in (b"", ALERT)
     except OSError:
+        return False
+
+
+def gives_metrics(address: str, tls: bool) -> bool:
+    """Whether node_exporter at "host:port" serves somebody without a certificate."""
+    anybody = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    anybody.check_hostname, anybody.verify_mode = False, ssl.CERT_NONE
+    kind = partial(HTTPSConnection, context=anybody) if tls else HTTPConnection
+    try:
+        with closing(kind(address, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/")
+            return connection.getresponse().status == HTTPStatus.OK
+    except (OSError, HTTPException):
         return False
 
 

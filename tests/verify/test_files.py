@@ -9,26 +9,26 @@ from tests.verify.looks import Looks
 from tests.verify.outcome import hold
 
 
-def test_the_files_equal_what_the_inventory_renders(looks: Looks, node: str) -> None:
+def test_the_files_equal_what_the_inventory_renders(looks: Looks, managed: str) -> None:
     """files as rendered"""
-    hold(health.files(looks.sets(node), looks.machine(node)))
+    hold(health.files(looks.sets(managed), looks.machine(managed)))
 
 
-def test_the_system_finds_the_files_that_are_in_use(looks: Looks, node: str) -> None:
+def test_the_system_finds_the_files_that_are_in_use(looks: Looks, managed: str) -> None:
     """links lead to current"""
-    hold(health.links(looks.sets(node), looks.machine(node)))
+    hold(health.links(looks.sets(managed), looks.machine(managed)))
 
 
-def test_a_secret_is_readable_by_its_service_alone(looks: Looks, node: str) -> None:
+def test_a_secret_is_readable_by_its_service_alone(looks: Looks, managed: str) -> None:
     """secrets closed, files root's"""
-    hold(health.guarded(looks.sets(node), looks.machine(node)))
+    hold(health.guarded(looks.sets(managed), looks.machine(managed)))
 
 
-def test_every_archive_was_unpacked_to_its_end(looks: Looks, node: str) -> None:
+def test_every_archive_was_unpacked_to_its_end(looks: Looks, managed: str) -> None:
     """archives whole"""
     cluster = connect.cluster()
-    paths = machines.archives(cluster, cluster.machines[node], looks.artifacts)
-    hold(health.unpacked(paths, looks.machine(node)))
+    paths = machines.archives(cluster, cluster.machines[managed], looks.artifacts)
+    hold(health.unpacked(paths, looks.machine(managed)))
 
 
 def test_the_data_directories_belong_to_their_services(looks: Looks, node: str) -> None:

@@ -14,13 +14,13 @@ from cluster.security.identities import SERVERS, of_machine
 from connect import authority
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold
-from tests.verify.strangers import SRVR, VERSIONS, heard, kept_out, let_in
+from tests.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
 
 
 def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:
     """identities good for months"""
     cluster = connect.cluster()
-    wanted, there = of_machine(cluster, cluster.nodes[secured]), looks.machine(secured).identities
+    wanted, there = of_machine(cluster, cluster.managed[secured]), looks.machine(secured).identities
     found = due(wanted, there, authority.of(cluster).certificates, datetime.now(UTC))
     hold(
         [
@@ -44,10 +44,12 @@ def doors() -> dict[tuple[str, str, str], bool]:
         ports.zookeeper: lambda at, by: let_in(at, SRVR, by),
         **dict.fromkeys((ports.zookeeper_election, ports.zookeeper_peer), heard),
     }
+    metrics = {ports.metrics: lambda at, by: gives_metrics(at, tls=by is not None)}
+    kinds = ((cluster.hosts, broker), (cluster.voters, voter), (cluster.nodes, metrics))
     with ThreadPoolExecutor(64) as pool:
         tried = {
             (name, at := f"{node.address}:{port}", how): pool.submit(open_to, at, by)
-            for nodes, places in ((cluster.hosts, broker), (cluster.voters, voter))
+            for nodes, places in kinds
             for name, node in cluster.there(nodes).items()
             for port, open_to in places.items()
             for how, by in (("in plaintext", None), ("over TLS, without a certificate", believed))
@@ -56,7 +58,7 @@ def doors() -> dict[tuple[str, str, str], bool]:
 
 
 def test_nobody_is_let_in_without_a_certificate(
-    doors: dict[tuple[str, str, str], bool], secured: str
+    doors: dict[tuple[str, str, str], bool], closed: str
 ) -> None:
     """nobody in without a certificate"""
     look = "fab secure" if connect.cluster().securing else "fab plan; fab roll"
@@ -64,7 +66,7 @@ def test_nobody_is_let_in_without_a_certificate(
         [
             Finding(at, "shut to strangers", f"open {how}", look)
             for (name, at, how), is_open in doors.items()
-            if is_open and name == secured
+            if is_open and name == closed
         ]
     )
 

@@ -13,36 +13,36 @@ from tests.verify.looks import Looks
 from tests.verify.outcome import hold, unasked
 
 
-def test_every_service_runs_and_will_after_a_boot(looks: Looks, node: str) -> None:
+def test_every_service_runs_and_will_after_a_boot(looks: Looks, managed: str) -> None:
     """active and enabled"""
-    hold(health.active(looks.sets(node), looks.machine(node)))
+    hold(health.active(looks.sets(managed), looks.machine(managed)))
 
 
-def test_systemd_supervises_each_service_as_rendered(looks: Looks, node: str) -> None:
+def test_systemd_supervises_each_service_as_rendered(looks: Looks, managed: str) -> None:
     """supervised as rendered"""
-    hold(health.supervised(looks.sets(node), looks.machine(node)))
+    hold(health.supervised(looks.sets(managed), looks.machine(managed)))
 
 
-def test_every_process_started_with_what_is_staged(looks: Looks, node: str) -> None:
+def test_every_process_started_with_what_is_staged(looks: Looks, managed: str) -> None:
     """running = current = staged"""
-    hold(health.current(looks.sets(node), looks.machine(node)))
+    hold(health.current(looks.sets(managed), looks.machine(managed)))
 
 
-def test_every_process_has_the_limits_of_its_unit(looks: Looks, node: str) -> None:
+def test_every_process_has_the_limits_of_its_unit(looks: Looks, managed: str) -> None:
     """limits as the unit asks"""
-    hold(health.limits(looks.sets(node), looks.machine(node)))
+    hold(health.limits(looks.sets(managed), looks.machine(managed)))
 
 
-def test_no_service_can_do_more_than_it_needs(looks: Looks, node: str) -> None:
+def test_no_service_can_do_more_than_it_needs(looks: Looks, managed: str) -> None:
     """confined by systemd"""
     cluster = connect.cluster()
     command = "systemd-analyze security --no-pager --json=short"
     try:
-        answer = json.loads(machines.run(cluster, cluster.nodes[node], command))
+        answer = json.loads(machines.run(cluster, cluster.managed[managed], command))
         rated = {row["unit"]: float(row["exposure"]) for row in answer}
     except (OSError, ValueError, KeyError, TypeError) as error:
-        unasked(node, error)
-    hold(health.exposed([s.unit for s in looks.sets(node) if s.unit], rated))
+        unasked(managed, error)
+    hold(health.exposed([s.unit for s in looks.sets(managed) if s.unit], rated))
 
 
 def test_a_broker_has_its_class_data_archive(broker: str) -> None:

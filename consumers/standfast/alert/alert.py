@@ -25,6 +25,7 @@ from standfast.alert.decide import Book, Message, line_of
 from standfast.alert.journal import FOLLOW, Journal
 from standfast.alert.send import Attempt, Receiver, post
 from standfast.errors import UserError
+from standfast.metrics.text import publish, sample
 from standfast.supervision import Sparing, Stop, Watchdog, say
 
 if TYPE_CHECKING:
@@ -100,6 +101,7 @@ class Alert:
                     time.sleep(SOON)
                 self._settle()
                 self._begin()
+                self._publish()
                 watchdog.progress(self._status)
         finally:
             if journal is not None:
@@ -163,6 +165,14 @@ class Alert:
         if self._saying.now(message.cause, error):
             what = f"alert: {message.cause} could not be handed on: {error}"
             say(f"{what}; tried again in {wait:.0f} s, and on", 3)
+
+    def _publish(self) -> None:
+        found = [sample("alarms_untold", len(self._tries))]
+        for cause, known in self.book.causes.items():
+            found.append(sample("alarm_active", known.stands(time.time()), cause=cause))
+            found.append(sample("alarm_timestamp_seconds", known.at, cause=cause))
+        if self._saying.now("alarms.prom", str(found)):
+            publish("alarms", found)
 
     def _status(self) -> str:
         waiting = sum(known.waits() for known in self.book.causes.values())

@@ -21,6 +21,7 @@ from standfast import textfile
 
 HOUR = 3600.0
 KEPT = 24 * HOUR  # so long a cause that is over is remembered
+STANDS = HOUR + 300  # a state that lasts is repeated within so many seconds
 MOST = 100  # causes that are told apart; beyond them all are one
 REST = "many-causes"
 LONGEST = 1000  # characters of a sentence
@@ -77,6 +78,10 @@ class Cause:
     def waits(self) -> bool:
         """Whether there is anything to hand on, now or later."""
         return self.told if self.over else self.waiting > 0
+
+    def stands(self, now: float) -> bool:
+        """Whether it is not over. One that is not repeated any more counts as over as well."""
+        return not self.over and now - self.at < STANDS
 
     def flaps(self, now: float) -> bool:
         """Whether it comes and goes."""

@@ -2,6 +2,8 @@
 
 Poll a batch; store it in one transaction; only then commit its offsets to Kafka. A crash at
 any instant makes a batch be read again, and the sink leaves out what it holds.
+
+Over 300 lines: the order of polling, storing and committing is to be read in one place.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from standfast import clients
 from standfast.collect import strangers
 from standfast.collect.config import Config, load
 from standfast.collect.dead_letters import NotSent
+from standfast.collect.figures import Figures
 from standfast.collect.keeping import Keeper
 from standfast.collect.positions import BACK, BEYOND, JUMP, Positions, moved
 from standfast.collect.standstill import Standstill
@@ -83,6 +86,7 @@ class Collector:
         self.config, self.stop, self.watchdog, self.starts = config, stop, watchdog, starts
         self.topics = config.topics + ([config.canary] if config.canary else [])
         self.keeper = Keeper(config)
+        self.figures = Figures(config.name, config.canary)
         self.ids = TopicIds(config.bootstrap, self.topics)
         self.consumer: Consumer = clients.consumer(
             config.consumer,
@@ -146,6 +150,7 @@ class Collector:
                     pause = min(PAUSE_LONGEST, pause * 2)
                 continue
             self.positions.stored(part)
+            self.figures.stored(part)
             self.held = self.held[len(part) :]
             self.starts.progress()
             self.watchdog.progress(self.status)
@@ -286,14 +291,17 @@ class Collector:
         self.held = [r for r in self.held if r.place not in gone]
         self.positions.forget(gone)
         self.still.forget(gone)
+        self.figures.forget(gone)
 
     def status(self) -> str:
-        """One line: what was stored, and how far behind the log this is."""
+        """One line: what was stored, and how far behind the log this is. Publishes the same."""
+        lag = self.positions.lag()
+        self.figures.publish(self.keeper.counts, lag, not self.away_since, len(self.still))
         counts = self.keeper.counts.items()
         said = ", ".join(f"{number} {what}" for what, number in counts if number)
         waiting = "waiting for the sink; " if self.away_since else ""
         still = f"; {len(self.still)} partitions stand still" if self.still else ""
-        return f"{waiting}{said or 'nothing yet'}; lag {self.positions.lag()}{still}"
+        return f"{waiting}{said or 'nothing yet'}; lag {lag}{still}"
 
 
 def _named(partitions: list[TopicPartition]) -> str:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from standfast import clients
 from standfast.errors import StandfastError, UserError
 from standfast.feed import Feed, RecordRefused, sources
+from standfast.feed.figures import published
 from standfast.feed.ledger import read_head
 from standfast.feed.progress import Progress
 from standfast.ranges import Gather, Ranges
@@ -50,6 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--settings", type=Path, metavar="FILE", help="producer.properties")
     parser.add_argument("--accept-risk", metavar="REASON", help="send with unsafe settings")
     parser.add_argument("--drain", type=float, default=30.0, help="seconds to wait at the end")
+    parser.add_argument("--metrics", type=Path, metavar="FILE.prom", help="for node_exporter")
     parser.add_argument("--summary", action="store_true", help="print the summary as JSON")
     parser.add_argument("--no-progress", action="store_false", dest="progress")
     parser.add_argument("--progress", action="store_true", default=True)
@@ -89,6 +91,8 @@ def run(args: argparse.Namespace) -> int:
             if feed.ledger is not None and feed.ledger.runs == 1:
                 args.ledger.unlink()  # begun for nothing: the next try would be refused for it
             raise
+        if args.metrics:
+            stack.enter_context(published(feed, args.metrics))
         progress = Progress(feed, args.progress, args.generate or None)
         bad = Gather()
         code = 0

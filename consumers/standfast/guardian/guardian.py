@@ -23,6 +23,7 @@ from standfast.ensemble import ensemble
 from standfast.guardian.decide import BELIEF, Action, Record, Sight, dead, decide
 from standfast.guardian.log import Log
 from standfast.guardian.registry import PATIENCE, Registry, Unknown
+from standfast.metrics.text import publish, sample
 from standfast.servers import questions
 from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, notify, say
 
@@ -107,9 +108,16 @@ class Guardian:
             else:
                 self._knew = time.monotonic()
                 self._saying.over("zookeeper")
+            self._publish(informed=self._knew >= began)
             watchdog.ready()
             notify(f"WATCHDOG=1\nSTATUS={status}")
             stop.wait(max(0.05, began + EVERY - time.monotonic()), watchdog, status)
+
+    def _publish(self, informed: bool) -> None:
+        lowered = len(self._shown.topics) if self._shown else 0
+        if self._saying.now("metrics", f"{informed} {lowered}"):
+            known = sample("guardian_informed", informed)
+            publish("guardian", [known, sample("guardian_lowered_topics", lowered)])
 
     def turn(self) -> Action:
         """One look, and what follows from it. Raises Unknown."""

@@ -8,5 +8,7 @@ DATA = Path("/var/lib/kafka/data")
 ZOOKEEPER = Path("/var/lib/zookeeper")
 UNITS = Path("/etc/systemd/system")
 ALERTS = Path("/var/lib/standfast/alert/state.json")  # what the alert service knows
+ROLLS = Path("/var/lib/standfast/roll.jsonl")  # the journal of rolls
+GUARDED = Path("/var/lib/standfast/guardian/journal.jsonl")  # what the guardian did
 LAST_STAND = RUN / "guardian/last-stand.json"  # is there while one lasts
 NARROWED = SETS / "ensemble"  # is there while ZooKeeper's ensemble is narrowed

@@ -10,9 +10,12 @@ import os
 import ssl
 import struct
 import subprocess
+import time
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, cast
 
 from standfast import clients
+from standfast.metrics.text import publish, sample
 from standfast.probe.turns import Turns
 from standfast.servers import questions
 from standfast.servers.answer import Answer
@@ -46,7 +49,9 @@ class Certificates(Turns):
 
     def turn(self, now: float) -> None:
         """One look."""
-        wrong = [f"{name} ends within {days} days" for name, days in ending(self._folder).items()]
+        until, metric = ends(self._folder), "certificate_expiry_timestamp_seconds"
+        publish("certificates", (sample(metric, at, identity=name) for name, at in until.items()))
+        wrong = [f"{name} ends within {days} days" for name, days in ending(until).items()]
         secured = self._broker and clients.identity(self._broker.address)
         there = secured and (self._folder / "kafka").is_dir()
         try:
@@ -63,19 +68,20 @@ class Certificates(Turns):
             over("certificate", "every certificate of this machine is good for longer")
 
 
-def ending(folder: Path) -> dict[str, int]:
-    """The identities whose certificates end soon, or have ended: within how many days, by name."""
-    found = {}
+def ends(folder: Path) -> dict[str, float]:
+    """When the certificate of each identity ends, in Unix seconds, by its name."""
+    found: dict[str, float] = {}
     for path in sorted(folder.glob(f"*/{clients.OWN}")):
-        for days in SOON:
-            look = ["openssl", "x509", "-noout", "-checkend", str(days * 86_400), "-in", str(path)]
-            if (
-                b"will expire"
-                not in subprocess.run(look, capture_output=True, timeout=ANSWER).stdout
-            ):
-                break
-            found[path.parent.name] = days
+        look = ["openssl", "x509", "-noout", "-enddate", "-in", str(path)]
+        if said := subprocess.run(look, capture_output=True, text=True, timeout=ANSWER).stdout:
+            found[path.parent.name] = ssl.cert_time_to_seconds(said.strip().partition("=")[2])
     return found
+
+
+def ending(until: Mapping[str, float]) -> dict[str, int]:
+    """Those of them that end soon, or have ended: within how many days."""
+    left = {name: (at - time.time()) / 86_400 for name, at in until.items()}
+    return {n: min(d for d in SOON if days < d) for n, days in left.items() if days < max(SOON)}
 
 
 def fresh(broker: Server, folder: Path) -> bool:

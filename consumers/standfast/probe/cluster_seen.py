@@ -1,5 +1,5 @@
 """What the probe sees of the whole cluster, every ten seconds, for
-standfast.probe.cluster_alarms to judge.
+standfast.probe.cluster_alarms to judge, and as metrics.
 """
 
 from __future__ import annotations
@@ -13,13 +13,15 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from standfast.metrics.text import publish, sample
 from standfast.on_disk.layout import ALERTS, LAST_STAND
+from standfast.probe import cluster_figures as figures
 from standfast.probe.cluster_alarms import Seen, States
 from standfast.probe.turns import Turns
 from standfast.servers import questions
-from standfast.supervision import alarm, over
+from standfast.supervision import alarm, over, say
 
 if TYPE_CHECKING:
     from standfast.servers.local import Host
@@ -28,7 +30,7 @@ EVERY = 10.0  # seconds between two looks
 GROUPS = 60.0  # seconds between two questions for the consumers' positions
 PEER = 3.0  # seconds for one answer
 ANSWER = 10.0  # seconds for all of the consumers' positions
-ASK = (sys.executable, "-IS", sys.argv[0], "ask")
+STANDFAST = (sys.executable, "-IS", sys.argv[0])
 CONTAINER = Path("/run/systemd/container")  # is there in one, whose clock is the machine's outside
 UNSYNCHRONISED = 0x40  # STA_UNSYNC
 
@@ -42,6 +44,7 @@ class Cluster(Turns):
         self._states = States(told(ALERTS))
         self._waiting: Mapping[str, float] | None = None
         self._asked = -GROUPS
+        self._before: Seen | None = None
 
     def turn(self, now: float) -> None:
         """One look, and what is to be said after it."""
@@ -50,47 +53,86 @@ class Cluster(Turns):
             (over if word.over else alarm)(word.cause, word.sentence)
 
     def look(self) -> Seen:
-        """Ask every server, all at once."""
+        """Ask every server, and now and then for the consumers. Publishes what it sees."""
+        seen = self._servers()
+        for line in figures.changes(self._before or seen, seen):
+            say(line, 5)
+        self._before = seen
+        if not any(seen.brokers.values()) or (seen.rank() > 1 and not self._states.told("late")):
+            publish("stream", [])
+            return seen  # others ask for the consumers, unless an alarm of this one has no end yet
+        if time.monotonic() - self._asked >= GROUPS:
+            self._asked = time.monotonic()
+            answer = asked(self._host, STANDFAST)
+            self._waiting = waiting(answer)
+            found = [*figures.of_consumers(answer, time.time()), *figures.of_topics(answer)]
+            publish("stream", [*found, *figures.of_canaries(self._canaries(seen))])
+        return replace(seen, waiting=self._waiting)
+
+    def _servers(self) -> Seen:
         host = self._host
         modes = questions.each(questions.zookeeper_mode, host.voters, PEER)
         brokers = questions.each(questions.kafka_metadata, host.brokers, PEER)
-        there = list(brokers)
-        partitions = None
-        # One broker alone is a last stand, or will be: its guardian tells of the partitions.
-        if len(there) > 1 and not LAST_STAND.exists():
+        partitions, controller, lowered = None, None, LAST_STAND.exists()
+        if brokers:
             # Its own knows as much as any other, and is the nearest.
-            first = host.name if host.name in there else there[0]
+            first = host.name if host.name in brokers else next(iter(brokers))
+            controller = brokers[first].controller
             with suppress(OSError):
                 partitions = questions.kafka_partitions(host.brokers[first], PEER)
         seen = Seen(
             me=host.name,
             voters={name: modes.get(name) for name in host.voters},
             brokers={name: name in brokers for name in host.brokers},
-            partitions=partitions,
+            # One broker alone is a last stand, or will be: its guardian tells of the partitions.
+            partitions=partitions if len(brokers) > 1 and not lowered else None,
             min_isr=host.min_isr,
             disks=tuple(self._disks()),
             clock=clock(),
         )
-        if not there or (seen.rank() > 1 and not self._states.told("late")):
-            return seen  # others ask for the consumers, unless an alarm of this one has no end yet
-        if time.monotonic() - self._asked >= GROUPS:
-            self._asked = time.monotonic()
-            self._waiting = waiting(host, ASK)
-        return replace(seen, waiting=self._waiting)
-
-
-def waiting(host: Host, ask: Sequence[str]) -> dict[str, float] | None:
-    """For how many seconds each consumer's oldest unread record waits; None where one of them is
-    not known. `ask` is a process of its own: the client library may abort the one that it is in.
-    """
-    wanted = {"parts": ["groups"], "brokers": dict(host.brokers), "groups": dict(host.groups)}
-    command = [*ask, json.dumps(wanted), "--seconds", f"{ANSWER:.0f}"]
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=2 * ANSWER)
-        since = {
-            name: known["waiting"] for name, known in json.loads(done.stdout)["groups"].items()
+        own = {
+            "probe_timestamp_seconds": time.time(),
+            "cluster_state": figures.rung(seen, partitions or {}, host.ids, lowered),
+            "clock_error_seconds": seen.clock,
         }
-    except (OSError, subprocess.TimeoutExpired, ValueError, KeyError, TypeError):
+        found = [sample(name, value) for name, value in own.items() if value is not None]
+        found += figures.of_servers(seen, partitions or {}, host.ids, controller)
+        publish("cluster", found)
+        return seen
+
+    def _canaries(self, seen: Seen) -> list[float | None]:
+        """The first machine sends them. None goes out in a last stand: as the only copy of itself
+        it would stand in the way of a rescue.
+        """
+        topic = self._host.canary
+        count = sum(name.rpartition("-")[0] == topic for name in seen.partitions or ())
+        if seen.rank() or not count:
+            return []
+        brokers = ",".join(at for name, at in self._host.brokers.items() if seen.brokers[name])
+        return _printed([*STANDFAST, "canary", brokers, topic, str(count)]) or [None] * count
+
+
+def asked(host: Host, program: Sequence[str]) -> dict[str, Any]:
+    """What `standfast ask` says of the consumers and the topics; {} where it says nothing."""
+    wanted = {"parts": ["groups", "topics"], "brokers": host.brokers, "groups": host.groups}
+    return _printed([*program, "ask", json.dumps(wanted), "--seconds", f"{ANSWER:.0f}"]) or {}
+
+
+def _printed(command: Sequence[str]) -> Any:
+    """Its JSON, or None. A process of its own: the client library may abort the one it is in."""
+    try:
+        return json.loads(subprocess.run(command, capture_output=True, timeout=2 * ANSWER).stdout)
+    except (OSError, subprocess.TimeoutExpired, ValueError):
+        return None
+
+
+def waiting(answer: Mapping[str, Any]) -> dict[str, float] | None:
+    """For how many seconds each consumer's oldest unread record waits; None where one of them is
+    not known.
+    """
+    try:
+        since = {name: known["waiting"] for name, known in answer["groups"].items()}
+    except KeyError:
         return None
     now = time.time()
     return {name: now - at if at is not None else 0.0 for name, at in since.items()}

@@ -6,7 +6,7 @@ in standfast.probe.decide speaks for, gets SIGKILL (a hung process ignores SIGTE
 restarts it. Restarting is never done here. So does a broker whose copies stand still
 (standfast.probe.stuck_copies). Units that die again and again are alarms
 (standfast.probe.restarts), and so are disks, the clock and whatever is away in the cluster
-(standfast.probe.cluster_alarms).
+(standfast.probe.cluster_alarms). All that it sees it publishes as metrics.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from standfast.probe.asker import Asker, disk
 from standfast.probe.certificates import Certificates
 from standfast.probe.cluster_seen import Cluster
 from standfast.probe.decide import PATIENCE, Action, History, Process, decide
+from standfast.probe.machine_figures import Machine
 from standfast.probe.restarts import Rounds
 from standfast.probe.stuck_copies import Fetching
 from standfast.probe.turns import Turns
@@ -190,6 +191,7 @@ def watch(
     threads = [thread for one in watches for thread in one.threads()]
     threads += [
         Rounds(host.units),
+        Machine(host),
         *([Certificates(host.servers.get("kafka"))] if identity() else []),
         Cluster(host, lambda: [t for one in watches for t in one.disks(time.monotonic())]),
         *(Fetching(one.server, one.ready) for one in watches if one.server.broker_id is not None),

@@ -12,7 +12,9 @@ from standfast.errors import UserError
 
 @dataclass(frozen=True)
 class Server:
-    """One server of this host: `kind` is zookeeper or kafka; addresses are "host:port"."""
+    """One server of this host: `kind` is zookeeper or kafka; addresses are "host:port".
+    `agent` is that of its JMX agent, "" where it has none.
+    """
 
     kind: str
     unit: str
@@ -20,6 +22,7 @@ class Server:
     peers: tuple[str, ...]
     directories: tuple[str, ...]
     broker_id: int | None = None
+    agent: str = ""
 
 
 @dataclass(frozen=True)
@@ -27,7 +30,7 @@ class Host:
     """This host: its name, the seconds between two looks, its servers by kind, and the units
     whose restarts are counted. Of the cluster: every voter and broker, as "host:port" by its
     machine's name, how many copies a partition needs in sync, and each group of consumers with its
-    topics.
+    topics; the brokers' `ids` by machine, and the topic for canaries.
     """
 
     name: str
@@ -38,6 +41,8 @@ class Host:
     brokers: Mapping[str, str] = field(default_factory=dict)
     min_isr: int = 1
     groups: Mapping[str, list[str]] = field(default_factory=dict)
+    ids: Mapping[str, int] = field(default_factory=dict)
+    canary: str = ""
 
 
 def read(path: Path) -> Host:

@@ -44,7 +44,8 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Servers,
     old = Application("old", writes=("trades",), password_file=secret)
     name, host = next(iter(whole.hosts.items()))
     cluster = replace(
-        whole, hosts={name: host}, witnesses={}, security=Security(folder / "authority"),
+        whole, hosts={name: host}, witnesses={}, monitors={},
+        security=Security(folder / "authority"),
         topics={n: replace(t, replication=1, partitions=1) for n, t in whole.topics.items()},
         canary=replace(whole.canary, replication=1, partitions=1),
         consumers={"collector": whole.consumers["collector"]},

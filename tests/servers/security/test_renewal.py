@@ -51,7 +51,7 @@ def machine(
                 certificates.Certificates(broker, folder).turn(0)
             return ""
         # Its users are not there.
-        command = re.sub(r"-o root -g \w+ |chgrp \w+ \S+ && ", "", command)
+        command = re.sub(r"-o root -g \S+ |chgrp \S+ \S+ && ", "", command)
         done = subprocess.run(
             command.replace(SETS, str(tmp_path)), shell=True, capture_output=True, text=True
         )

@@ -1,4 +1,4 @@
-"""Every alarm of the code has its row in cluster/alarms.yml, and the page has the table."""
+"""Every alarm of the code has its row in cluster/alarms.yml, and the runbook has them all."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from cluster.inventory import strict_yaml
-from cluster.settings import pages
+from cluster.monitoring import __main__ as pages
+from cluster.monitoring.rules import alarms
 from standfast.probe.cluster_alarms import STATES, State
 
-ROWS = strict_yaml.read(pages.ALARMS)
-CODE = Path(pages.HERE.parents[1], "consumers", "standfast")
+ROWS = {one.cause: one for one in alarms() if one.own and one.cause != "other"}
+CODE = Path(pages.ROOT, "consumers", "standfast")
 # Which argument of which function is an alarm's cause.
 RAISING = {"alarm": 0, "over": 0, "held.tell": 1, "held.over": 1}
 LINE = re.compile(r"(?:alarm|over) ([\w.-]+): ")  # of who writes to the system's log itself
@@ -65,7 +65,7 @@ def test_every_alarm_of_the_code_has_a_row() -> None:
     }
     assert len(found) > 10
     without = {at: cause for at, cause in found.items() if not any(is_of(cause, r) for r in ROWS)}
-    assert without == {}, "add them to cluster/alarms.yml, then `python -m cluster.settings.pages`"
+    assert without == {}, "add them to cluster/alarms.yml, then `python -m cluster.monitoring`"
 
 
 @cache
@@ -78,29 +78,27 @@ def words() -> set[str]:
 
 
 @pytest.mark.parametrize("row", ROWS)
-def test_every_row_is_whole_and_of_the_code(row: str) -> None:
-    assert set(ROWS[row]) == {"means", "after", "by", "do"}
+def test_every_row_is_of_the_code(row: str) -> None:
     assert any(is_of(word, row) for word in words())
 
 
 @pytest.mark.parametrize("state", STATES, ids=[state.name for state in STATES])
 def test_a_state_that_the_probe_watches_is_told_when_its_row_says(state: State) -> None:
     (row,) = (row for cause, row in ROWS.items() if state.has(cause))
-    number, unit = row["after"].split()
+    number, unit = row.after.split()
     assert float(number) * {"s": 1, "min": 60}[unit] == state.delay
 
 
-def test_the_page_has_the_table() -> None:
-    page = pages.OPERATIONS.read_text(encoding="utf-8")
-    assert pages.alarms() in page, "run `python -m cluster.settings.pages`"
-    assert pages.with_alarms(page) == page
+def test_the_runbook_and_the_dashboards_follow_from_the_tables() -> None:
+    for path, wanted in pages.files().items():
+        assert path.read_text("utf-8") == wanted, "run `python -m cluster.monitoring`"
 
 
 def test_a_link_of_the_table_leads_somewhere() -> None:
-    for row in ROWS.values():
-        for target in re.findall(r"\]\(([^)]+)\)", row["do"]):
+    for row in alarms():
+        for target in re.findall(r"\]\(([^)]+)\)", row.do):
             name, _, anchor = target.partition("#")
-            page = pages.OPERATIONS.with_name(name or pages.OPERATIONS.name).read_text()
+            page = (pages.ROOT / "docs" / name).read_text()
             heads = re.findall(r"^#+ (.+)$", page, re.M)
             known = {re.sub(r"[^\w -]", "", head).lower().replace(" ", "-") for head in heads}
             assert anchor in known, target

@@ -11,10 +11,10 @@ import pytest
 from cluster.files.difference import SERVER, properties
 from cluster.files.render import FileSet, file_sets
 from cluster.health import machines as health
-from cluster.health.machines import demand
 from cluster.model import Cluster
 from cluster.observed.seen import Listener, ProcessSeen, Registry, Snapshot, TopicsSeen
 from cluster.preflight.preflight import places
+from cluster.settings.values import demand
 from cluster.status.explain import Explain
 from cluster.status.overview import overview
 from standfast.probe.cluster_alarms import Seen, away
@@ -98,7 +98,9 @@ def test_nobody_expects_a_voter_at_its_ports(cluster: Cluster) -> None:
     host = cluster.hosts["kafka4"]
     assert places(cluster, host) == {9092: "kafka"}
     broker = {"kafka.service": ProcessSeen(7, None, 0, "java")}
-    listeners = (Listener(host.address, 9092, "java", 7),)
+    broker["standfast-metrics.service"] = ProcessSeen(8, None, 0, "exporter")
+    listeners = (Listener(host.address, 9092, "java", 7), Listener("127.0.0.1", 9141, "java", 7))
+    listeners += (Listener(host.address, 9140, "exporter", 8),)
     seen = replace(verify_base.machine("kafka1"), processes=broker, listeners=listeners)
     assert health.ports(cluster, host, False, seen) == []
 

@@ -120,7 +120,7 @@ def test_a_poison_record_arrives_with_a_name_that_is_no_utf8(
     monkeypatch.setattr(
         connect, "producer", lambda _, settings: clients.producer(settings, [broker.bootstrap])
     )
-    mistakes._send(lab(), "trades", 0, b"token")
+    mistakes.send_poison(lab(), "trades", 0, b"token")
     consumer = clients.consumer({"auto.offset.reset": "earliest"}, [broker.bootstrap], group_id="t")
     consumer.assign([TopicPartition("trades", 0, 0)])
     message = consumer.poll(20)

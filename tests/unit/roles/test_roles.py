@@ -37,6 +37,7 @@ from tests.unit.verify_base import machine, sets
 EMPTY, FULL = VoterState(), VoterState(number=1, has_data=True)
 KAFKA = next(s for s in sets("kafka1") if s.service == "kafka")
 BASE = next(s for s in sets("kafka1") if s.service == "base")
+ENABLE = ["systemctl enable --quiet --no-reload kafka.service", "systemctl daemon-reload"]
 WAIT = "wait for every broker"
 
 
@@ -176,8 +177,8 @@ def test_a_host_on_which_nothing_is_gets_everything() -> None:
         path = "/etc/systemd/system/kafka.service"
         assert any("/etc/standfast/kafka/.current" in command for command in found[:2])
         assert any(path in command for command in found)
-        assert found[-4:-1] == [
-            "systemctl enable --quiet kafka.service",
+        assert found[-5:-1] == [
+            *ENABLE,
             "systemctl restart --no-block kafka.service",
             WAIT,
         ]
@@ -210,8 +211,7 @@ def test_a_first_start_that_failed_is_tried_again_on_what_is_staged_now() -> Non
 
 def test_a_service_that_merely_stopped_is_started_and_waited_for() -> None:
     assert commands(host("inactive", running=None)) == [
-        "systemctl daemon-reload",
-        "systemctl enable --quiet kafka.service",
+        *ENABLE,
         "systemctl start --no-block kafka.service",
         WAIT,
     ]
@@ -232,14 +232,13 @@ def test_a_service_that_is_left_to_the_roll_is_found_by_it_all_the_same() -> Non
     seen = replace(seen, links={**seen.links, path: None})
     found = commands(seen)
     assert any(f"current/kafka.service {path}" in command for command in found)
-    assert found[-1] == "systemctl enable --quiet kafka.service"
+    assert found[-2:] == ENABLE
 
 
 def test_what_runs_and_was_disabled_is_enabled_and_not_restarted() -> None:
     for found in (host(enabled="disabled"), host(enabled="disabled", current="0ld", good="0ld")):
         assert commands(found) == [
-            "systemctl daemon-reload",
-            "systemctl enable --quiet kafka.service",
+            *ENABLE,
         ]
 
 

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import tomllib
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ import pytest
 from cluster.files.render import Artifact, Artifacts, FileSet, file_sets
 from cluster.files.unitfile import directives
 from cluster.inventory.load import load
-from cluster.model import Cluster
+from cluster.model import WITNESSED, Cluster
 from standfast import textfile
 from standfast.alert import alert
 from standfast.collect import config
@@ -25,6 +26,7 @@ from standfast.topics import plan
 
 ROOT = Path(__file__).resolve().parents[4]
 ARTIFACTS = Artifacts(
+    agent=Artifact("/opt/standfast/agent/eee"),
     kafka=Artifact("/opt/standfast/kafka/aaa"),
     zookeeper=Artifact("/opt/standfast/zookeeper/bbb"),
     host=Artifact("/opt/standfast/host/ccc", link="/opt/standfast/host/current"),
@@ -50,8 +52,9 @@ def test_every_kind_of_machine_gets_its_services(inventory: Path) -> None:
     host = sets_of(cluster, "kafka1")
     assert list(host)[:7] == ["base", "firewall", "zookeeper", "kafka", "topics", "probe", "alert"]
     assert set(cluster.consumers) < set(host)
-    assert list(sets_of(cluster, "witness1")) == ["base", "firewall", "zookeeper", "probe", "alert"]
-    assert sets_of(cluster, "db1") == {}
+    assert list(sets_of(cluster, "witness1")) == ["base", "firewall", *WITNESSED]
+    assert list(sets_of(cluster, "db1"))[2:] == ["alert", "page", "alertmanager", "prometheus"]
+    assert sets_of(replace(cluster, monitors={}), "db1") == {}
 
 
 def test_each_setting_has_its_reason_above_it(inventory: Path) -> None:
@@ -83,7 +86,9 @@ def test_the_fingerprint_changes_with_a_setting_of_that_service_alone(inventory:
 
 
 def test_the_fingerprint_changes_with_the_archive(inventory: Path) -> None:
-    other = Artifacts(Artifact("/opt/standfast/kafka/ddd"), ARTIFACTS.zookeeper, ARTIFACTS.host)
+    other = Artifacts(
+        Artifact("/opt/standfast/kafka/ddd"), ARTIFACTS.zookeeper, ARTIFACTS.host, ARTIFACTS.agent
+    )
     cluster = load(inventory)
     before, after = sets_of(cluster, "kafka1"), sets_of(cluster, "kafka1", other)
     assert before["kafka"].fingerprint != after["kafka"].fingerprint
@@ -94,6 +99,7 @@ def test_a_new_version_of_the_hosts_programs_restarts_no_broker(inventory: Path)
         ARTIFACTS.kafka,
         ARTIFACTS.zookeeper,
         Artifact("/opt/standfast/host/eee", link="/opt/standfast/host/current"),
+        ARTIFACTS.agent,
     )
     cluster = load(inventory)
     before, after = sets_of(cluster, "kafka1"), sets_of(cluster, "kafka1", newer)
@@ -185,7 +191,7 @@ def test_a_broker_and_its_class_data_archive_are_of_one_java_line(inventory: Pat
     cluster = load(inventory)
     files = sets_of(cluster, "kafka1")["kafka"].files
     start, make = files["kafka.service"], files["kafka-classes.service"]
-    jars = next(word for word in start.split() if word.endswith("/libs/*"))
+    jars = next(word for word in start.split() if "/libs/*" in word)
     for word in (jars, f"-Xmx{cluster.kafka.heap}", "-XX:+UseG1GC", "/var/lib/kafka/classes.jsa"):
         assert word in start
         assert word in make

@@ -63,7 +63,7 @@ def test_the_first_roll_brings_the_new_kafka_with_the_old_protocol() -> None:
     (step,) = [step for step in found.steps if step.service == "kafka"]
     assert step.kind == "restart"
     changed = {change.file: change.what for change in step.changes}
-    assert "kafka/3.8.1-0123456789ab/libs/* -> " in changed["kafka.service"]
+    assert "kafka/3.8.1-0123456789ab/libs/*" in changed["kafka.service"].split(" -> ")[-2]
     assert "server.properties" not in changed
 
 

@@ -36,7 +36,7 @@ def test_all_goes_on_but_what_would_keep_records_out(host: str, service: str) ->
     found = gates.before(LAB, DEAD, due)
     assert bool(found) == (service == "kafka"), found
     assert gates.around(LAB, DEAD, due, DEAD) == []
-    assert gates.before(lab(), DEAD, due) or service in ("probe", "alert", "guardian")
+    assert gates.before(lab(), DEAD, due) or service in ("probe", "alert", "guardian", "metrics")
 
 
 def test_what_has_to_wait_is_said_once_with_what_comes_first() -> None:

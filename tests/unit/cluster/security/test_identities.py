@@ -36,9 +36,10 @@ def test_each_machine_has_the_identities_of_what_runs_on_it(tmp_path: Path) -> N
         "kafka": "CN=kafka,O=test",
         "collector": "CN=collector,OU=applications,O=test",
         "mine": "CN=mine,OU=applications,O=test",
+        "metrics": "CN=metrics,OU=applications,O=test",
     }
     witness = of_machine(cluster, cluster.witnesses["witness1"])
-    assert [i.name for i in witness] == ["root", "zookeeper"]
+    assert [i.name for i in witness] == ["root", "zookeeper", "metrics"]
 
 
 def every_setting(cluster: Cluster) -> list[Setting]:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from standfast.collect.collector import Collector
+from standfast.collect.figures import Figures
 from tests.unit import snapshots_base as captured
 from tests.unit.snapshots_base import LAB, changed, restarted, unit
 
@@ -33,6 +34,7 @@ def line(waits: bool = False, still: int = 0, **counts: int) -> str:
     counted = Counter({name.replace("_", " "): number for name, number in counts.items()})
     collector = SimpleNamespace(
         keeper=SimpleNamespace(counts=counted),
+        figures=Figures("collector", None),
         away_since=float(waits),
         still=range(still),
         positions=SimpleNamespace(lag=lambda: 0),

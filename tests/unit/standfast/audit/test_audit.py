@@ -365,7 +365,7 @@ def hosts(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     answers: dict[str, Any] = {"asked": []}
 
     def run(_: Cluster, host: str, line: str, seconds: float) -> str:
-        answers["asked"].append(line)
+        answers.setdefault("logged" if line.startswith("logger") else "asked", []).append(line)
         answer = answers.get(host, brought(stored=0))
         if isinstance(answer, OSError):
             raise answer
@@ -382,6 +382,7 @@ def test_each_host_brings_its_own_dead_letters_back(
     hosts["kafka2"] = brought()
     assert dead_letters("collector", "trades", False, 100.0, yes=False) == 0
     assert len(hosts["asked"]) == 3
+    assert "begins: a refill of dead letters by " in hosts["logged"][0]
     assert all("--dead-letters --rate 100 --topic trades" in line for line in hosts["asked"])
     assert "collector on kafka2: 12 dead letters brought back\n" in capsys.readouterr().out
 

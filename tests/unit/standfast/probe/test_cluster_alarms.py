@@ -181,11 +181,11 @@ def test_how_long_records_wait_is_asked_in_a_process_of_its_own() -> None:
     kafka.commit("reads", "trades", 2)
     groups = {"reads": ["trades"], "stands": ["trades"]}
     host = Host("kafka1", 2.0, {}, brokers={"kafka1": kafka.bootstrap}, groups=groups)
-    found = cluster_seen.waiting(host, (sys.executable, "-m", "standfast", "ask"))
+    found = cluster_seen.waiting(cluster_seen.asked(host, (sys.executable, "-m", "standfast")))
     assert found is not None
     assert found["reads"] == 0
     assert 0 < found["stands"] < 600
-    assert cluster_seen.waiting(host, (sys.executable, "-c", "")) is None
+    assert cluster_seen.waiting(cluster_seen.asked(host, (sys.executable, "-c", ""))) is None
 
 
 def test_a_late_consumers_end_is_told_by_whoever_told_of_it(
@@ -194,9 +194,11 @@ def test_a_late_consumers_end_is_told_by_whoever_told_of_it(
     """The first two machines are back, and ask for the consumers again; the third told of one."""
     at = {f"kafka{n}": f"127.0.0.1:{n}" for n in (1, 2, 3)}
     host = Host("kafka3", 2.0, {}, voters=at, brokers=at, groups={"reads": ["trades"]})
-    monkeypatch.setattr(questions, "each", lambda _, servers, *__: servers)
+    monkeypatch.setattr(questions, "zookeeper_mode", lambda *_: "follower")
+    monkeypatch.setattr(questions, "kafka_metadata", lambda *_: questions.Metadata({}, 1))
     monkeypatch.setattr(questions, "kafka_partitions", lambda *_: {})
     monkeypatch.setattr(cluster_seen, "waiting", lambda *_: {"reads": 0.0})
+    monkeypatch.setattr(cluster_seen, "asked", lambda *_: {})
     monkeypatch.setattr(cluster_seen, "told", lambda _: ["late-reads"])
     cluster = cluster_seen.Cluster(host, list)
     cluster.turn(0.0)

@@ -1,0 +1,36 @@
+"""Whether every machine has its metrics, and a monitor has all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from cluster.health.finding import Finding
+from cluster.model import UNITS, Cluster, Collector
+
+# For each service that has metrics, one that it always has.
+SIGNS = {
+    "probe": "standfast_probe_timestamp_seconds",
+    "alert": "standfast_alarms_untold",
+    "guardian": "standfast_guardian_informed",
+}
+
+
+def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> list[Finding]:
+    """What node_exporter serves on a machine has the metrics of each unit that is `running`."""
+    agents = cluster.agents(name) if UNITS["probe"] in running else {}  # it reads them
+    signs = SIGNS | {of: f'standfast_agent_up{{server="{of}"}} 1' for of in agents}
+    for one in cluster.consumers.values():
+        if isinstance(one, Collector):
+            signs[one.name] = f'standfast_collector_sink_up{{collector="{one.name}"}}'
+    signs["metrics"] = "node_textfile_scrape_error 0"
+    return [
+        Finding(f"metrics of {service}", signs[service], "none", f"journalctl -u {unit}; fab plan")
+        for service, unit in cluster.units(name).items()
+        if service in signs and unit in running and f"\n{signs[service]}" not in text
+    ]
+
+
+def scraped(cluster: Cluster, up: Collection[str]) -> list[Finding]:
+    """A monitor reads every machine; `up` are those that it does."""
+    look = f"journalctl -u {UNITS['metrics']} there; Prometheus' own page /classic/targets"
+    return [Finding(name, "scraped", "not", look) for name in cluster.present if name not in up]

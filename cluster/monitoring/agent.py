@@ -1,0 +1,43 @@
+"""The configuration of a server's JMX agent, from the allow-list in beans.yml."""
+
+from __future__ import annotations
+
+from functools import cache
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+LABELS = ("topic", "request")  # the keys of a bean's name that tell series apart
+
+
+@cache
+def beans() -> dict[str, dict[str, tuple[str, str, float, str]]]:
+    """Bean, attribute, factor and meaning of each metric, by server and name."""
+    text = Path(__file__).with_name("beans.yml").read_text("utf-8")
+    return dict(yaml.load(text, yaml.CSafeLoader))
+
+
+def configuration(server: str) -> dict[str, Any]:
+    """What the agent of "kafka" or "zookeeper" reads, as a tree."""
+    allowed: list[str] = []
+    rules = []
+    for name, (bean, attribute, factor, means) in beans()[server].items():
+        domain, _, rest = bean.partition(":")
+        keys = dict(part.split("=") for part in rest.split(","))
+        choices = ([f"{key}={one}" for one in of.split("|")] for key, of in keys.items())
+        allowed += [f"{domain}:{','.join(one)}" for one in product(*choices)]
+        groups = ", ".join(f"{key}=({of.replace('*', '[^,>]+')})" for key, of in keys.items())
+        rules.append(
+            {
+                "pattern": f"{domain}<{groups}><>{attribute}:",
+                "name": f"{server}_{name}",
+                "help": means,
+                "type": "COUNTER" if name.endswith("_total") else "GAUGE",
+                "labels": {key: f"${n}" for n, key in enumerate(keys, 1) if key in LABELS},
+                "valueFactor": factor,
+                "cache": True,  # a bean's name is matched once, not at each scrape
+            }
+        )
+    return {"includeObjectNames": list(dict.fromkeys(allowed)), "rules": rules}

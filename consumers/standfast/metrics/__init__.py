@@ -1,0 +1,1 @@
+"""What Standfast's own services count and measure, as files for node_exporter."""

@@ -1,0 +1,1 @@
+"""The cluster's page: what hangs on the wall."""

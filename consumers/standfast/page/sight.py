@@ -1,0 +1,65 @@
+"""All that the page is made of: what the inventory says, and what was seen."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from standfast.metrics.text import Sample
+from standfast.timeline.events import Event
+
+STATES = ("full", "degraded", "last stand", "down", "unreachable")
+Series = list[tuple[float, float]]  # Unix seconds and value
+
+
+@dataclass(frozen=True)
+class Advice:
+    """A row of the runbook. Capitals in its cause stand for a name."""
+
+    cause: str
+    means: str
+    do: str
+
+
+@dataclass(frozen=True)
+class Config:
+    """page.toml. `listen` and `prometheus` are "address:port", on a monitor alone."""
+
+    cluster: str
+    machines: tuple[str, ...]
+    brokers: tuple[str, ...]
+    voters: tuple[str, ...]
+    consumers: tuple[str, ...]
+    collectors: tuple[str, ...]
+    bytes_per_day: float
+    days: float
+    runbook: tuple[Advice, ...]
+    listen: str = ""
+    prometheus: str = ""
+
+
+@dataclass(frozen=True)
+class Sight:
+    """A cluster `at` one time, and its history `since` another (Unix seconds).
+
+    `samples` are of now, each with the label `host`. `rate` (records/s) and `pause` (seconds)
+    have a point each `step` seconds. `states` has begin, end and number of each state that was
+    seen. `complaints` say what could not be read.
+    """
+
+    since: float
+    at: float
+    samples: list[Sample] = field(default_factory=list)
+    events: list[Event] = field(default_factory=list)
+    step: float = 0.0
+    rate: Series = field(default_factory=list)
+    pause: Series = field(default_factory=list)
+    states: list[tuple[float, float, int]] = field(default_factory=list)
+    complaints: list[str] = field(default_factory=list)
+
+    @classmethod
+    def of(cls, tree: dict[str, Any]) -> Sight:
+        """Of its own JSON. Raises KeyError or TypeError where that is something else."""
+        events = [Event(**{**one, "hosts": tuple(one["hosts"])}) for one in tree["events"]]
+        samples = [Sample(*one) for one in tree["samples"]]
+        return cls(**{**tree, "samples": samples, "events": events})

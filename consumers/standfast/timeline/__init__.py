@@ -1,0 +1,1 @@
+"""What happened on a machine, and on all of them."""

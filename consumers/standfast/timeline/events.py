@@ -1,0 +1,58 @@
+"""An event, and the events of several machines as one list. Pure."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from standfast.metrics.text import Sample, sample
+
+SAME = 20.0  # seconds within which several machines tell of the same thing
+LONGEST = 300  # characters of a sentence
+
+
+@dataclass(frozen=True, order=True)
+class Event:
+    """`at` in Unix seconds; `hosts` told of it. `kind` is one of: deploy, roll, change (what a
+    person did); start, stop, fault, back; guardian; alarm, over; state.
+    """
+
+    at: float
+    kind: str
+    sentence: str
+    hosts: tuple[str, ...] = ()
+
+    def as_sample(self) -> Sample:
+        """For Prometheus, which keeps it when its machine has died."""
+        labels = {"kind": self.kind, "sentence": self.sentence, "id": f"{self.at:.3f}"}
+        return sample("event_timestamp_seconds", self.at, **labels)
+
+    @classmethod
+    def of(cls, one: Sample) -> Event:
+        """Of such a sample, with its label `host`."""
+        said = one.labels
+        return event(one.value, said.get("kind", ""), said.get("sentence", ""), said["host"])
+
+
+def event(at: float, kind: str, sentence: str, *hosts: str) -> Event:
+    """An event whose sentence is one short line that a terminal can show."""
+    line = "".join(c if c.isprintable() else " " for c in sentence)
+    short = textwrap.shorten(line, LONGEST, placeholder=" …", break_on_hyphens=False)
+    return Event(round(at, 3), kind, short, hosts)
+
+
+def merged(events: Iterable[Event]) -> list[Event]:
+    """The oldest first. What several machines tell at about the same time is one event."""
+    found: list[Event] = []
+    latest: dict[tuple[str, str], int] = {}
+    for one in sorted(set(events)):
+        place = latest.get((one.kind, one.sentence))
+        if place is not None and one.hosts:
+            known = found[place]
+            if one.at - known.at < SAME and not set(one.hosts) & set(known.hosts):
+                found[place] = replace(known, hosts=tuple(sorted(known.hosts + one.hosts)))
+                continue
+        latest[one.kind, one.sentence] = len(found)
+        found.append(one)
+    return found

@@ -1,0 +1,49 @@
+"""A monitor: Prometheus, Alertmanager, the page, and an alert service for what they find.
+
+No record waits for any of them, so a deploy makes a change live at once, without a roll.
+"""
+
+from __future__ import annotations
+
+from pyinfra import host
+from pyinfra.api import deploy
+from pyinfra.api.exceptions import DeployError
+from pyinfra.operations import server
+
+import roles
+from cluster.model import Monitor
+from roles.sets.facts import read
+from roles.sets.operations import activate
+
+SECONDS = 120
+MAIN = "systemctl show --value -p MainPID"
+
+
+def refuse() -> None:
+    """Stop before anything is changed where another program has one of its ports."""
+    if seen := read(host):
+        ours = {process.pid for process in seen.processes.values()}
+        for x in seen.listeners:
+            if x.port in Monitor.ports.values() and x.pid not in ours:
+                raise DeployError(
+                    f"refused, and no host was changed: {host.name}: {x.program} listens at"
+                    f" {x.port}; name another machine. For your own Prometheus: fab scrape-config"
+                )
+
+
+@deploy("Start the monitor")
+def start() -> None:
+    """For every machine: pyinfra keeps an order only by the operations that machines share."""
+    server.shell(name="The cluster comes first", commands=[])
+    if "monitor" not in host.groups:
+        return
+    ports = Monitor.ports
+    for name, wanted in roles.rendered().items():
+        if not wanted.unit:
+            continue
+        wait = None
+        if name in ports:
+            holds = f"ss -Hltnp sport :{ports[name]} | grep -q pid=$({MAIN} {wanted.unit}),"
+            late = f"{name} did not listen within {SECONDS} s: journalctl -u {wanted.unit}"
+            wait = roles.until(holds, SECONDS, late)
+        activate(name=f"Start the monitor's {name}", wanted=wanted, wait=wait, rolled=False)

@@ -1,0 +1,43 @@
+"""What an audit found, noted on the machines as metrics."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+import time
+from collections.abc import Iterator, Mapping
+
+import connect
+from cluster.files.layout import METRICS
+from cluster.model import Cluster
+from cluster.roll.commands import sh
+from standfast.audit.together import Audit
+from standfast.metrics.text import Sample, sample, text
+
+FINDINGS = ("log", "missing", "changed", "stray", "gone", "dead")
+
+
+def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int = 0) -> None:
+    """Note each collector's audit on every machine that answers. One that was not of the `whole`
+    log counts only where it found something: of the rest it says nothing. `lost` records
+    are in a ledger, and not in the log.
+    """
+    commands = []
+    for name, audit in audits.items():
+        if whole or lost or not audit.good:
+            path, content = f"{METRICS}/audit-{name}.prom", text(_samples(name, audit, lost))
+            commands += [f"printf %s {shlex.quote(content)} > {path}.new", f"mv {path}.new {path}"]
+    if commands:
+        command = sh(f"mkdir -p {METRICS}", *commands)
+        answers = connect.each(cluster.present, lambda name: connect.run(cluster, name, command))
+        if all(isinstance(answer, OSError) for answer in answers.values()):
+            print("standfast: audit: no machine could note it for the metrics", file=sys.stderr)
+
+
+def _samples(name: str, audit: Audit, lost: int) -> Iterator[Sample]:
+    yield sample("audit_timestamp_seconds", time.time(), collector=name)
+    yield sample("audit_good", audit.good and not lost, collector=name)
+    yield sample("audit_records", lost, collector=name, finding="lost")
+    for what in FINDINGS:
+        count = sum(len(getattr(partition, what)) for partition in audit.partitions)
+        yield sample("audit_records", count, collector=name, finding=what)

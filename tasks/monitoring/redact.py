@@ -1,0 +1,68 @@
+"""Takes secrets out of a text: those that the inventory knows, and what looks like one."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+from cluster.model import Cluster, Script
+from connect import authority
+
+GONE = "[removed]"
+SHORTEST = 8  # characters of a command's argument that is taken for a secret wherever it stands
+NAMED = r"(?:password|passwd|passphrase|secret|token|(?:api|access|secret)[_.-]?key|jaas\.config)"
+# What the first group matches stays.
+SHAPES = re.compile(
+    "|".join(
+        (
+            r"(-----BEGIN )[A-Z ]*PRIVATE KEY-----(?:(?s:.{0,20000}?)END [A-Z ]*KEY-----|.*)",
+            rf"""({NAMED}\\?["']?[ ]*[=:][ ]*)(?:\\?"[^"\n]*"|'[^'\n]*'|[^\n"]+)""",
+            rf"(--{NAMED} |\bBearer |\bAuthorization: \w+ )[^\s\"]+",
+            # A script's arguments, as its unit has them.
+            r"(\nExecStart=(?!/usr/bin/java |/opt/standfast/)\S+ ).+",
+            r"(://)[^\s/:@]+:[^\s/]+(?=@)",
+        )
+    ),
+    re.I,
+)
+COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the inventory
+
+
+def known(cluster: Cluster) -> set[str]:
+    """The inventory's secrets. Raises OSError where one cannot be read."""
+    found = {login[-1] for sink in cluster.sinks.values() for login in sink.logins()}
+    found |= {*cluster.passwords().values(), cluster.alert.webhook}
+    if cluster.security:
+        found.add(authority.passphrase(cluster.security))
+    commands = [cluster.alert.command, *(node.fence for node in cluster.nodes.values())]
+    commands += [one.command for one in cluster.consumers.values() if isinstance(one, Script)]
+    hook = urlsplit(cluster.alert.webhook)
+    words = [word for command in commands for word in command[1:]]
+    words += [hook.path.rpartition("/")[2], *hook.query.split("&")]
+    values = {word.partition("=")[2] or word for word in words} - {*cluster.machines}
+    return found - {""} | {v for v in values if len(v) >= SHORTEST and not v.endswith(".py")}
+
+
+def redacted(text: str, secrets: Iterable[str]) -> str:
+    """The text without them, also as JSON and an address write them."""
+    forms = {form for s in secrets for form in (s, json.dumps(s)[1:-1], quote(s, safe=""))}
+    for form in sorted(forms, key=len, reverse=True):
+        text = text.replace(form, GONE)
+    return SHAPES.sub(lambda found: found[found.lastindex or 0] + GONE, text)
+
+
+def in_tree(tree: Any, secrets: Iterable[str]) -> Any:
+    """Lists and mappings with each text redacted, and each command without its arguments."""
+    if isinstance(tree, dict):
+        return {
+            key: [of[0], GONE]
+            if key in COMMANDS and isinstance(of, list) and of[1:]
+            else in_tree(of, secrets)
+            for key, of in tree.items()
+        }
+    if isinstance(tree, list | tuple):
+        return [in_tree(one, secrets) for one in tree]
+    return redacted(tree, secrets) if isinstance(tree, str) else tree

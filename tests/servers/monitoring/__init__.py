@@ -1,0 +1,1 @@
+"""Prometheus' own tools, and a browser, on what Standfast gives them."""

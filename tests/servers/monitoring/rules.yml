@@ -1,0 +1,69 @@
+# For each rule that has an expression of its own: series that fire it, and near misses that keep it silent. A value each
+# minute, as promtool writes them: 1x9 is ten times 1, 5+2x9 counts up from 5. Each series is of the lab's cluster and of
+# kafka1, unless it says otherwise. The state begins at `from` (minutes, default 0); the rule fires at its delay and no earlier.
+# The rules for the machines' own alarms have one shape, and get their cases from test_rules.py.
+
+ensemble:
+  fires: {standfast_ensemble_narrowed: 1x9}
+  silent: {standfast_ensemble_narrowed: 0x9}
+other:
+  fires: {'standfast_alarm_active{cause="consumer-mine"}': 1x9}
+  silent: {'standfast_alarm_active{cause="away-kafka2"}': 1x9}
+unreachable:
+  fires: {up: 0x9, 'up{host="kafka2"}': 0x9, 'up{cluster="other"}': 1x9}
+  silent: {up: 0x9, 'up{host="kafka2"}': 1x9}
+not-scraped:
+  from: 1
+  fires: {up: 1x9, node_time_seconds: 0+60x9, standfast_probe_timestamp_seconds: 0x9}
+  silent: {up: 1x9, node_time_seconds: 0+60x9, standfast_probe_timestamp_seconds: 0+60x9, standfast_agent_up: 1 0 0 1x6}
+under-replicated:
+  fires: {'standfast_broker_replicas{machine="a"}': 9x9, 'standfast_broker_in_sync_replicas{machine="a"}': 8x9}
+  silent:  # a roll: one broker after the other
+    'standfast_broker_replicas{machine="a"}': 9x9
+    'standfast_broker_replicas{machine="b"}': 9x9
+    'standfast_broker_in_sync_replicas{machine="a"}': 0x3 9x5
+    'standfast_broker_in_sync_replicas{machine="b"}': 9x3 0x3 9x1
+controllers:
+  fires: {kafka_active_controller: 1x9, 'kafka_active_controller{host="kafka2"}': 1x9}
+  silent:  # an election; then the new controller is not scraped
+    kafka_active_controller: 1 0x8
+    'kafka_active_controller{host="kafka2"}': 0 0 1 1 stale
+    standfast_broker_up: 2x9
+min-isr-differs:
+  fires: {'standfast_topic_min_in_sync_replicas{topic="trades"}': 1x9, standfast_guardian_lowered_topics: 0x9}
+  silent: {'standfast_topic_min_in_sync_replicas{topic="trades"}': 1x4 2x4, standfast_guardian_lowered_topics: 3x4 0x4}
+throttle-left:
+  fires: {standfast_topic_throttled: 1x9, standfast_broker_replicas: 9x9, standfast_broker_in_sync_replicas: 9x9}
+  silent: {standfast_topic_throttled: 1x9, standfast_broker_replicas: 9x9, standfast_broker_in_sync_replicas: 8x9}
+canary:
+  fires: {'standfast_canary_acknowledged{partition="0"}': 0x9, 'standfast_canary_acknowledged{partition="1"}': 1x9}
+  silent: {standfast_canary_acknowledged: 0 0 1 0 0 1x4}
+feed-waits:
+  from: 2
+  fires: {'standfast_feed_waiting_seconds{cluster="elsewhere"}': 0+60x9}
+  silent: {standfast_feed_waiting_seconds: 0 30 0x7}
+above-promise:  # the lab promises 50 MB
+  from: 3
+  fires: {'kafka_received_bytes_total{topic="trades"}': 0 1000 2000 51000000x6}
+  silent: {'kafka_received_bytes_total{topic="trades"}': 900000000+4000000x9, 'kafka_received_bytes_total{topic="__consumer_offsets"}': 0+90000000x9}
+disk-fills:
+  from: 1
+  fires: {standfast_disk_size_bytes: 10000x9, standfast_disk_free_bytes: 1900-2x9}
+  silent:  # slowly, and fast with much room
+    standfast_disk_size_bytes: 10000x9
+    standfast_disk_free_bytes: 1900-1x9
+    'standfast_disk_size_bytes{host="kafka2"}': 10000x9
+    'standfast_disk_free_bytes{host="kafka2"}': 9000-100x9
+not-rolled:  # the test's clock begins at 0
+  fires: {standfast_set_due_timestamp_seconds: -86401+0x9}
+  silent: {standfast_set_due_timestamp_seconds: -85000+0x9}
+audit-failed:
+  fires: {standfast_audit_good: 0x9, standfast_audit_timestamp_seconds: 5x9}
+  silent:  # kafka1 was off during a later one
+    standfast_audit_good: 0x9
+    standfast_audit_timestamp_seconds: 5x9
+    'standfast_audit_good{host="kafka2"}': 1x9
+    'standfast_audit_timestamp_seconds{host="kafka2"}': 6x9
+audit-old:  # the lab promises 7 days
+  fires: {standfast_audit_timestamp_seconds: -302401+0x9}
+  silent: {standfast_audit_timestamp_seconds: -302401+0x9, 'standfast_audit_timestamp_seconds{host="kafka2"}': -300000+0x9}

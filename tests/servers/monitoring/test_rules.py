@@ -1,0 +1,117 @@
+"""promtool on the rules, on the monitor's configuration, and on the names of our metrics."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+import connect
+from cluster.files.render import file_sets
+from cluster.files.templating import as_yaml
+from cluster.monitoring.agent import beans
+from cluster.monitoring.rules import RAISED, Alarm, alarms, rules
+from standfast import textfile
+from standfast.metrics.text import CATALOGUE, Sample, parsed, sample, text
+from tasks.monitoring import scrape_config
+from tests.unit.verify_base import ARTIFACTS, lab
+
+PROMTOOL = connect.ROOT / "build/promtool"
+# Every value as a text: to YAML 0x9 is a number.
+CASES = yaml.load(Path(__file__).with_name("rules.yml").read_text(), yaml.BaseLoader)
+MINUTES = 10
+
+
+def promtool(*words: object, given: str = "") -> str:
+    """What it complains of; "" where it ends well."""
+    command = [str(word) for word in (PROMTOOL, *words)]
+    done = subprocess.run(command, input=given, capture_output=True, text=True, timeout=300)
+    return done.stdout + done.stderr if done.returncode else ""
+
+
+def case(alarm: Alarm) -> dict[str, Any]:
+    """An alarm of the machines' own fires its rule; no other does, nor one that is long over."""
+    if alarm.rule != RAISED:
+        return CASES[alarm.cause]
+
+    def series(of: Alarm, metric: str = "active") -> str:
+        return f'standfast_alarm_{metric}{{cause="{re.sub("[A-Z]+", "a.b-c", of.cause)}"}}'
+
+    others = {series(other): "1x9" for other in alarms() if other != alarm}
+    ended = {series(alarm): "0x9", series(alarm, "timestamp_seconds"): "-60+0x9"}
+    return {"from": 2, "fires": {series(alarm): "0 0 1x7"}, "silent": others | ended}
+
+
+def trial(alarm: Alarm, series: dict[str, str], firing: range) -> dict[str, Any]:
+    """For promtool: with these series the rule fires in these minutes, and in no other."""
+
+    def labelled(short: str) -> str:
+        (one,) = parsed(f"{short} 0")
+        labels = {"job": "standfast", "cluster": "lab", "host": "kafka1", **one.labels}
+        labels |= {"collector": "archive"} if "audit" in one.name else {}
+        return one.name + "{" + ",".join(f'{k}="{v}"' for k, v in labels.items()) + "}"
+
+    count = f'count(ALERTS{{alertname="{alarm.name}", alertstate="firing"}}) or vector(0)'
+    return {
+        "interval": "1m",
+        "input_series": [{"series": labelled(name), "values": of} for name, of in series.items()],
+        "promql_expr_test": [
+            {"expr": count, "eval_time": f"{n}m", "exp_samples": [{"value": int(n in firing)}]}
+            for n in range(MINUTES)
+        ],
+    }
+
+
+def tried(folder: Path, tree: dict[str, Any], *trials: dict[str, Any]) -> str:
+    (folder / "rules.yml").write_text(as_yaml(tree))
+    (folder / "test.yml").write_text(as_yaml({"rule_files": ["rules.yml"], "tests": [*trials]}))
+    return promtool("test", "rules", folder / "test.yml")
+
+
+@pytest.mark.parametrize("alarm", alarms(), ids=lambda alarm: alarm.cause)
+def test_a_rule_fires_at_its_delay_and_not_at_a_near_miss(alarm: Alarm, tmp_path: Path) -> None:
+    of, tree = case(alarm), rules(lab())
+    (group,) = tree["groups"]
+    group["rules"] = [rule for rule in group["rules"] if rule["alert"] == alarm.name]
+    fires = trial(alarm, of["fires"], range(int(of.get("from", 0)) + alarm.holds // 60, MINUTES))
+    assert not tried(tmp_path, tree, fires, trial(alarm, of["silent"], range(0)))
+
+
+def test_an_alarm_that_came_and_went_between_two_scrapes_fires(tmp_path: Path) -> None:
+    series = {
+        'standfast_alarm_active{cause="last-stand"}': "0x9",
+        'standfast_alarm_timestamp_seconds{cause="last-stand"}': "_ _ 110x7",
+    }
+    assert tried(tmp_path, rules(lab()), trial(alarms()[0], series, range(2, 3))) == ""
+
+
+def test_a_threshold_follows_the_inventory_and_promtool_notices(tmp_path: Path) -> None:
+    (alarm,) = (one for one in alarms() if one.cause == "audit-old")
+    longer = replace(lab(), promise=replace(lab().promise, retention_days=8))
+    said = tried(tmp_path, rules(longer), trial(alarm, case(alarm)["fires"], range(MINUTES)))
+    assert alarm.name in said
+
+
+def test_prometheus_takes_the_monitors_files_and_those_for_the_sites_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for name, content in file_sets(lab(), lab().monitors["db1"], ARTIFACTS)[-1].files.items():
+        (tmp_path / name).write_text(content)
+    monkeypatch.setattr(connect, "cluster", lab)
+    for name in ("own.yml", "standfast-lab.rules.yml"):
+        scrape_config.main(only_rules="rules" in name)
+        (tmp_path / name).write_text(capsys.readouterr().out)
+    assert promtool("check", "config", tmp_path / "prometheus.yml", tmp_path / "own.yml") == ""
+
+
+def test_every_name_follows_prometheus_conventions() -> None:
+    own = [sample(name, 1) for of in textfile.toml(CATALOGUE).values() for name in of]
+    means = {f"{who}_{name}": row[3] for who, of in beans().items() for name, row in of.items()}
+    given = text(own) + text((Sample(name, 1, {}) for name in means), means)
+    assert promtool("check", "metrics", given=given) == ""
+    assert promtool("check", "metrics", given=given.replace("_seconds", "_ms"))

@@ -1,0 +1,66 @@
+"""The page's sight of each captured state: what the machines' probes would publish of it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from cluster.files.layout import DATA
+from cluster.observed.seen import Snapshot
+from standfast.metrics.text import Sample, parsed, sample, text
+from standfast.page.sight import Sight
+from standfast.probe import cluster_figures as figures
+from standfast.probe.cluster_alarms import Seen
+from standfast.servers.questions import Partition
+from standfast.timeline.events import event
+from tasks.monitoring import gather
+from tests.unit import snapshots_base as captured
+
+CONFIG = gather.config(captured.LAB)
+IDS = {name: host.broker_id for name, host in captured.LAB.hosts.items()}
+DAY, STEP = 86_400, 360
+
+
+def sight(name: str) -> Sight:
+    """Of a captured state, after a day that is made up."""
+    seen = captured.seen(name)
+    lag = list(figures.of_consumers(captured.answers(name), seen.at))
+    samples = [
+        one
+        for host in seen.machines
+        for one in parsed(text([*_published(seen, host), *lag]), host=host)
+    ]
+    since = seen.at - DAY
+    times = [since + n * STEP for n in range(1, DAY // STEP + 1)]
+    kinds = ("deploy", "roll", "fault", "alarm", "over", "guardian", "back", "state")
+    events = [
+        event(at, kinds[n % 8], "a sentence " * n, "kafka1") for n, at in enumerate(times[::9])
+    ]
+    rate = [(at, 900 + 800 * math.sin(at / 9000)) for at in times]
+    pause = [(at, 0.3 if n % 70 else 7.0) for n, at in enumerate(times)]
+    states = [(since, times[70], 0), (times[70], times[80], 1), (times[80], seen.at, 0)]
+    return Sight(since, seen.at, samples, events, STEP, rate, pause, states)
+
+
+def _published(seen: Snapshot, host: str) -> Iterator[Sample]:
+    machine = seen.machines[host]
+    partitions = {
+        f"{topic.name}-{number}": Partition(p.leader, p.replicas, p.isr)
+        for topic in seen.topics.topics.values()
+        for number, p in enumerate(topic.partitions)
+    }
+    voters = {name: None if v.complaint else v.state for name, v in seen.voters.items()}
+    brokers = {name: not broker.complaint for name, broker in seen.brokers.items()}
+    watched = Seen(host, voters, brokers, min_isr=2)
+    yield sample("probe_timestamp_seconds", seen.at)
+    yield sample("machine_timestamp_seconds", seen.at)
+    yield sample("certificate_expiry_timestamp_seconds", seen.at + 300 * DAY, identity="root")
+    if (rung := figures.rung(watched, partitions, IDS, bool(machine.last_stand))) is not None:
+        yield sample("cluster_state", rung)
+    yield from figures.of_servers(watched, partitions, IDS, seen.registry.controller)
+    for unit, shown in machine.units.items():
+        yield sample("unit_up", shown["ActiveState"] == "active", unit=unit)
+    if machine.last_stand:
+        yield sample("alarm_active", 1, cause="last-stand")
+    for what in ("size", "free", "used", "recent") if DATA in machine.disks else ():
+        yield sample(f"disk_{what}_bytes", getattr(machine.disks[DATA], what), server="kafka")

@@ -1,0 +1,52 @@
+"""Planted secrets are taken out, and the rest stays."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tasks.monitoring import redact
+from tests.unit.inventory_base import PLAIN, loaded
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "password=PLANTED",
+        "ssl.key.password = PLANTED",
+        '{"api_key": "a PLANTED b"}',
+        r"{\"token\": \"PLANTED\"}",
+        "DB_SECRET='a PLANTED'",
+        "SECRET_KEY=a PLANTED",
+        "Authorization: Token PLANTED",
+        'ExecStart=python3 x.py -p "PLANTED$$"',
+        "tool --password PLANTED",
+        "Authorization: Bearer PLANTED",
+        "postgresql://user:PLANTED@db/x",
+        "-----BEGIN EC PRIVATE KEY-----\n12:00 host: PLANTED\n-----END EC PRIVATE KEY-----",
+        "-----BEGIN PRIVATE KEY----- PLANTED, cut short",
+    ],
+)
+def test_what_looks_like_a_secret_goes(line: str) -> None:
+    left = redact.redacted(f"before\n{line}\nafter", ())
+    assert "PLANTED" not in left
+    assert left.startswith("before\n") and left.endswith("\nafter")
+
+
+def test_the_inventorys_secrets_go_however_they_are_written(tmp_path: Path) -> None:
+    (tmp_path / "secret").write_text('PLANTED"1\n')
+    more = """
+    alert: {webhook: "https://hooks.example.com/a/PLANTED2?k=PLANTED3"}
+    hosts: {kafka1: {fence: [fence, -p, PLANTED4, --x=PLANTED5]}}
+    """
+    secrets = redact.known(loaded(tmp_path, PLAIN, more))
+    text = r'kafka1 PLANTED"1 PLANTED\"1 PLANTED%221 PLANTED2 PLANTED3 PLANTED4 PLANTED5'
+    assert redact.redacted(text, secrets) == "kafka1" + f" {redact.GONE}" * 7
+    tree = {"a": [{"fence": ["fence", "-p", "short"]}], "port": 1}
+    assert redact.in_tree(tree, ()) == {"a": [{"fence": ["fence", redact.GONE]}], "port": 1}
+
+
+def test_a_secret_that_cannot_be_read_stops_it(tmp_path: Path) -> None:
+    with pytest.raises(OSError, match="password_file"):
+        redact.known(loaded(tmp_path, PLAIN))

@@ -1,0 +1,75 @@
+"""Every machine serves its metrics, and each monitor reads them."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable
+
+import connect
+from cluster.files.entrances import listens
+from cluster.files.layout import IDENTITIES
+from cluster.health import metrics as health
+from cluster.health.finding import Finding
+from cluster.health.machines import monitor_ports
+from cluster.monitoring.rules import SCRAPE
+from tests.verify import machines
+from tests.verify.looks import Looks
+from tests.verify.outcome import hold, unasked
+
+# On the machine itself: the controller may reach it over SSH alone.
+GET = f"""
+import http.client as http, ssl, sys
+address, path, *tls = sys.argv[1:]
+if tls:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.load_verify_locations("{IDENTITIES}/metrics/clients.crt")
+    context.load_cert_chain("{IDENTITIES}/root/identity.pem")
+door = http.HTTPSConnection(address, context=context) if tls else http.HTTPConnection(address)
+door.request("GET", path)
+sys.stdout.buffer.write(door.getresponse().read())
+"""
+# What has just started has its metrics within two scrapes. All checks share that time.
+UNTIL = time.monotonic() + 3 * SCRAPE
+
+
+def soon(name: str, judge: Callable[[str], list[Finding]], *asked: str) -> None:
+    """End the check by what a machine's answer comes to."""
+    cluster, command = connect.cluster(), "python3 -IS -c %s" + " %s" * len(asked)
+    while True:
+        try:
+            found = judge(machines.run(cluster, cluster.machines[name], command, GET, *asked))
+        except (OSError, ValueError, KeyError) as error:
+            unasked(name, error)
+        if not found or time.monotonic() > UNTIL:
+            return hold(found)
+        time.sleep(2)
+
+
+def test_every_service_has_its_metrics(looks: Looks, node: str) -> None:
+    """metrics of every service"""
+    cluster, units = connect.cluster(), looks.machine(node).units
+    running = {unit for unit, shown in units.items() if shown.get("ActiveState") == "active"}
+    at = (f"{cluster.nodes[node].address}:{cluster.ports.metrics}", "/metrics")
+    tls = ["tls"] if cluster.tls else []
+    soon(node, lambda text: health.served(cluster, node, running, text), *at, *tls)
+
+
+def test_a_monitor_listens_where_it_should(looks: Looks, monitor: str) -> None:
+    """the monitor's ports"""
+    cluster = connect.cluster()
+    hold(monitor_ports(cluster, cluster.monitors[monitor], looks.machine(monitor)))
+
+
+def test_a_monitor_reads_every_machine(monitor: str) -> None:
+    """Prometheus reads every machine"""
+    cluster = connect.cluster()
+    machine = cluster.monitors[monitor]
+
+    def judge(text: str) -> list[Finding]:
+        series = json.loads(text)["data"]["result"] if text.startswith("{") else []  # it starts
+        return health.scraped(cluster, [one["metric"]["host"] for one in series])
+
+    at = f"{listens(cluster, machine)}:{machine.ports['prometheus']}"
+    soon(monitor, judge, at, "/api/v1/query?query=up==1")
