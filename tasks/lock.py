@@ -19,8 +19,8 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import cache
 from typing import TYPE_CHECKING
 
@@ -50,6 +50,21 @@ exec 9>&-; say "ends: $1"
 
 class Held(Exception):
     """Somebody else holds the lock: one sentence that says who, and what for."""
+
+
+@contextmanager
+def ending(task: str, again: str) -> Iterator[None]:
+    """End a task that cannot go on with a sentence and an exit code: 1, or 130 for Ctrl-C. `again`
+    is the command that takes it up.
+    """
+    try:
+        yield
+    except Held as error:
+        connect.die(f"{task}: {error}")
+    except OSError as error:
+        connect.die(f"{task}: {error}\nnext: {again} goes on from here")
+    except KeyboardInterrupt:
+        connect.die(f"{task}: interrupted\nnext: {again} goes on from here", code=130)
 
 
 def me() -> str:

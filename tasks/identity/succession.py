@@ -34,16 +34,12 @@ def main(retire: bool, yes: bool) -> int:
     again = "fab authority --retire" if retire else "fab authority"
     if not (yes or cluster.is_lab or tasks.agreed("authority", END if retire else BEGIN)):
         return 1
-    try:
-        with lock.Lock(cluster, cluster.nodes, "a change of authorities") as held:
-            _settle(cluster)
-            return (_retire if retire else _begin)(cluster, held, again)
-    except lock.Held as error:
-        connect.die(f"authority: {error}")
-    except OSError as error:
-        connect.die(f"authority: {error}\nnext: {again} goes on from here")
-    except KeyboardInterrupt:
-        connect.die(f"authority: interrupted\nnext: {again} goes on from here", code=130)
+    with (
+        lock.ending("authority", again),
+        lock.Lock(cluster, cluster.nodes, "a change of authorities") as held,
+    ):
+        _settle(cluster)
+        return (_retire if retire else _begin)(cluster, held, again)
 
 
 def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:

@@ -33,7 +33,7 @@ from cluster.words import Places, listed, places
 from standfast.servers import questions, registered
 from standfast.servers.ask import registry
 from standfast.servers.deregister import deregister_at
-from tasks.lock import Held, Lock
+from tasks.lock import Lock, ending
 from tasks.recovery import ensemble
 from tasks.recovery.fence import switch_off
 
@@ -54,17 +54,10 @@ def main(host: str, off: str, yes: bool) -> int:
     words = [word.strip() for word in off.split(",") if word.strip()]
     for word in words:
         ensemble.chosen(cluster, "last-stand: --off", word, cluster.voters)
-    try:
+    with ending("last-stand", f"fab last-stand {host}"):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a last stand"):
             return _begin(cluster, console, host, words, yes, seen)
-    except Held as error:
-        connect.die(f"last-stand: {error}")
-    except OSError as error:
-        connect.die(f"last-stand: {error}\nnext: fab last-stand {host} goes on from here")
-    except KeyboardInterrupt:
-        again = f"fab last-stand {host} goes on from here"
-        connect.die(f"last-stand: interrupted; {again}", code=130)
 
 
 def _begin(

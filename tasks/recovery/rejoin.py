@@ -18,7 +18,7 @@ import tasks
 from cluster.model import Cluster, Host
 from cluster.recovery.ensemble import Refused, Sight, following, record_of, rejoin
 from standfast.servers import questions
-from tasks.lock import Held, Lock
+from tasks.lock import Lock, ending
 from tasks.recovery import ensemble
 
 IN_SYNC = 600.0  # seconds for a broker to have fetched what it missed
@@ -28,16 +28,10 @@ def main(host: str, discard: bool) -> int:
     """Bring one back; returns the exit code: 0 it is back, 1 not, 2 asked nonsense, 130 Ctrl-C."""
     cluster, console = connect.begin("rejoin of"), tasks.console()
     ensemble.chosen(cluster, "rejoin", host, cluster.voters)
-    try:
+    with ending("rejoin", f"fab rejoin {host}"):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a rejoin"):
             return _rejoin(cluster, console, host, discard, seen)
-    except Held as error:
-        connect.die(f"rejoin: {error}")
-    except OSError as error:
-        connect.die(f"rejoin: {error}\nnext: fab rejoin {host} goes on from here")
-    except KeyboardInterrupt:
-        connect.die(f"rejoin: interrupted; fab rejoin {host} goes on from here", code=130)
 
 
 def _rejoin(

@@ -26,7 +26,7 @@ from cluster.words import listed
 from connect.inventory import SECURING, become_operator, note
 from tasks.backup import tree
 from tasks.deploy import deploy
-from tasks.lock import Held, Lock
+from tasks.lock import Held, Lock, ending
 from tasks.roll.roll import Roll
 from tasks.roll.screen import since
 
@@ -53,7 +53,7 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
             "secure: the inventory has no `security`: docs/security.md shows the key", code=2
         )
     again = f"fab secure{' --close' if close else ' --back' if back else ''}"
-    try:
+    with ending("secure", again):
         if dry:
             seen = look(cluster)
             # Who has the lock may be at the next stage by now.
@@ -69,12 +69,6 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
             if not (yes or cluster.is_lab or tasks.agreed("secure", "Go on?")):
                 return 1
             return _go(cluster, ahead, wait, lock, again)
-    except Held as error:
-        connect.die(f"secure: {error}")
-    except OSError as error:
-        connect.die(f"secure: {error}\nnext: {again} goes on from here")
-    except KeyboardInterrupt:
-        connect.die(f"secure: interrupted\nnext: {again} goes on from here", code=130)
 
 
 def planned(cluster: Cluster, seen: Snapshot, close: bool, back: bool) -> list[Securing]:

@@ -23,7 +23,7 @@ from cluster.voters import between, commands
 from cluster.voters.steps import Voters, members, steps
 from standfast.servers import questions
 from tasks.deploy import deploy
-from tasks.lock import Held, Lock
+from tasks.lock import Lock, ending
 from tasks.recovery import ensemble
 from tasks.roll.roll import Roll
 from tasks.voters.before import refusal, show
@@ -39,8 +39,7 @@ def main(dry: bool, yes: bool) -> int:
     nonsense, 130 Ctrl-C.
     """
     cluster, console = connect.begin("voters of"), tasks.console()
-    again = "next: fab move-voter goes on from here"
-    try:
+    with ending("move-voter", "fab move-voter"):
         wanted, running = between.voters_of(cluster), look(cluster)
         ahead = steps(running, wanted)
         if isinstance(ahead, Refused):
@@ -59,12 +58,6 @@ def main(dry: bool, yes: bool) -> int:
             return 1
         with Lock(everybody, everybody.nodes, "a move of voters") as lock:
             return Move(cluster, console, everybody, names, lock).run()
-    except Held as error:
-        connect.die(f"move-voter: {error}")
-    except OSError as error:
-        connect.die(f"move-voter: {error}\n{again}")
-    except KeyboardInterrupt:
-        connect.die(f"move-voter: interrupted\n{again}", code=130)
 
 
 def look(cluster: Cluster) -> set[Voters]:
