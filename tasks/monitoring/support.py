@@ -36,6 +36,12 @@ RENDERED = (
     r"'.*/(.*\.(service|nft)|(server|zookeeper|consumer|producer)\.properties"
     r"|(probe|guardian|collector|topics)\.toml)'"
 )
+ABOUT = f"""
+Begin with page.html, or with timeline.txt. status.json is what `fab status --json` printed.
+Each machine's folder has the last {LINES:,} lines of its services (journal.log), the kernel's
+warnings, its settings (files.txt), the notes of rolls, guardian and alarms, and its metrics.
+{redact.GONE} stands where a secret was.
+"""
 
 
 def commands(since: float) -> dict[str, str]:
@@ -46,7 +52,7 @@ def commands(since: float) -> dict[str, str]:
         "journal.log": f"{journal} {UNITS} | tail -n {LINES}",
         "kernel.log": f"{journal} --priority=warning _TRANSPORT=kernel | tail -n {LINES}",
         "files.txt": f"{files} -exec tail -v -n +1 {{}} +",
-        "notes.txt": f"tail -v -n 1000 {ROLLS} {GUARDED} {ALERTS} 2>&1; true",
+        "notes.txt": f"tail -v -n 1000 {ROLLS} {GUARDED} {ALERTS} 2>/dev/null; true",
         "metrics.prom": gather.METRICS,
         "machine.txt": "exec 2>&1; set -x; cat /etc/os-release /proc/loadavg /proc/meminfo;"
         " uname -a; df -h; timedatectl; ss -ltnp; systemctl list-units -t service; true",
@@ -99,7 +105,7 @@ def texts(cluster: Cluster, since: float, secrets: set[str]) -> dict[str, str]:
     lines = timeline.lines(cluster, merged(sight.events))
     inventory = yaml.safe_load(cluster.path.read_text("utf-8"))  # a comment may hold anything
     return {
-        "README.txt": redact.redacted("\n".join([*about, *unread, ""]), secrets),
+        "README.txt": redact.redacted("\n".join([*about, *unread, ABOUT]), secrets),
         "page.html": draw.page(gather.config(cluster), sight),
         "timeline.txt": "".join(f"{line.plain}\n" for line in lines),
         "status.json": json.dumps(redact.in_tree(seen, secrets), indent=1),

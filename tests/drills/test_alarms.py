@@ -323,7 +323,7 @@ def test_the_gates_hold_servers_back(drill: Drill) -> None:
     drill.brings("gate-zookeeper", "gate-clock", "gate-kafka", "mended-kafka")
     drill.do("witness2", f"{FLIPS} zookeeper -; systemctl kill -s KILL zookeeper")
     ran, flip = f"{DATA}/replication-offset-checkpoint", f"{FLIPS} active {name} 0"
-    stands = f"systemctl kill -s STOP kafka; touch -d '30 days ago' {ran}"
+    stands = f"systemctl kill -s STOP kafka; sleep 2; touch -d '30 days ago' {ran}"
     drill.do("kafka2", f"{stands}; {flip}; systemctl kill -s KILL kafka")
     try:
         drill.heard("gate-zookeeper", "gate-clock")

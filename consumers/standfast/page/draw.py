@@ -83,4 +83,4 @@ def _templates() -> Environment:
 
 
 def _code(text: str) -> Markup:
-    return Markup(re.sub(r"`(.+?)`", r"<code>\1</code>", escape(text)))
+    return Markup(re.sub(r"`(.+?)`", r"<code>\1</code>", str(escape(text))))

@@ -13,24 +13,27 @@ from typing import Any
 from urllib.parse import urlencode
 
 from standfast.metrics.text import Sample
-from standfast.page.sight import STATES, Config, Series, Sight
+from standfast.page.sight import STATES, Config, Series, Sight, subject
+from standfast.probe.cluster_alarms import LATE
 from standfast.timeline.events import Event, event
 
 PATIENCE = 10.0  # seconds for one answer
 SCRAPE = 15  # seconds
 POINTS, FINE = 240, 5760  # of a plot; of what events are read from: each scrape of a day
 NOW = '{__name__=~"standfast_.+|ALERTS", __name__!="standfast_event_timestamp_seconds"}'
-STATE = (
-    "min(standfast_cluster_state and on (host) time() - standfast_probe_timestamp_seconds < 60)"
-    f" or {STATES.index('unreachable')} + (max(up) == 0)"
+RUNG = "min(standfast_cluster_state and on (host) time() - standfast_probe_timestamp_seconds < 60)"
+UNSTORED = (
+    f"standfast_consumer_lag_seconds > {LATE} or standfast_collector_sink_up == 0"
+    " or standfast_collector_stuck_partitions > 0"
 )
+STATE = f"{RUNG} > 0 or group({UNSTORED}) or {RUNG} or {len(STATES) - 1} + (max(up) == 0)"
 # Without the JMX agents: what the fastest collector stores.
 RATE = (
     'sum(rate(kafka_received_records_total{topic!~"__.*|standfast.canary"}[@]))'
     ' or max(sum by (collector) (rate(standfast_collector_records_total{outcome="new"}[@])))'
 )
 PAUSE = "max(max_over_time(standfast_collector_pause_seconds[@]))"
-WARNINGS = 'count by (cause) (ALERTS{alertstate="firing", raised_by="prometheus"})'
+WARNINGS = 'ALERTS{alertstate="firing", raised_by="prometheus"}'
 
 
 def ask(address: str, expression: str, **span: float) -> list[dict[str, Any]]:
@@ -67,28 +70,33 @@ def sight(config: Config, since: float) -> Sight:
 
 
 def _sight(config: Config, since: float, now: float) -> Sight:
-    def series(expression: str, step: int) -> dict[str, Series]:
-        start = now - (now - since) // step * step  # so that the last point is of now
-        return {
-            one["metric"].get("cause", ""): [(at, float(value)) for at, value in one["values"]]
-            for one in ask(config.prometheus, expression, start=start, end=now, step=step)
-        }
+    def over_time(expression: str, step: int, end: float) -> list[dict[str, Any]]:
+        start = end - max(0, end - since) // step * step
+        return ask(config.prometheus, expression, start=start, end=end, step=step)
+
+    def series(expression: str, step: int, end: float = now) -> Series:
+        found = over_time(expression, step, end)
+        return [(at, float(value)) for one in found for at, value in one["values"]]
 
     told = f"max_over_time(standfast_event_timestamp_seconds[{math.ceil(now - since)}s]) >= {since}"
     events = [Event.of(one) for one in samples(config.prometheus, told)]
     fine = max(SCRAPE, math.ceil((now - since) / FINE))
-    states = runs(series(STATE, fine).get("", []), fine)
+    last = now // fine * fine  # so that an event has the same time whenever it is asked for
+    states = runs(series(STATE, fine, last), fine)
     events += changes(states)
     means = {row.cause: row.means for row in config.runbook}
-    for cause, points in series(WARNINGS, fine).items():
-        for begin, end, _ in runs([(at, 1) for at, _ in points], fine):
-            events.append(event(begin, "alarm", f"{cause}: {means.get(cause, 'it fires')}"))
-            events += [event(end, "over", f"{cause}: it is well again")] if end <= now else []
+    for one in over_time(WARNINGS, fine, last):
+        cause, of = one["metric"]["cause"], ", ".join(subject(one["metric"]))
+        name = f"{cause} ({of})" if of else cause
+        for begin, end, _ in runs([(at, 1) for at, _ in one["values"]], fine):
+            earlier = ", from before" if begin < since + fine else ""
+            events.append(event(begin, "alarm", f"{name}{earlier}: {means.get(cause, 'it fires')}"))
+            events += [event(end, "over", f"{name}: it is well again")] if end <= now else []
     if states:  # a young cluster's plots are not mostly empty
         since = max(since, min(states[0][0], now - 20 * SCRAPE))
     step = max(SCRAPE, math.ceil((now - since) / POINTS))
-    rate = series(RATE.replace("@", f"{step + 2 * SCRAPE}s"), step).get("", [])
-    pause = series(PAUSE.replace("@", f"{step}s"), step).get("", [])
+    rate = series(RATE.replace("@", f"{step + 2 * SCRAPE}s"), step)
+    pause = series(PAUSE.replace("@", f"{step}s"), step)
     return Sight(since, now, samples(config.prometheus, NOW), events, step, rate, pause, states)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,6 +11,11 @@ from standfast.timeline.events import Event
 
 STATES = ("full", "degraded", "last stand", "down", "unreachable")
 Series = list[tuple[float, float]]  # Unix seconds and value
+
+
+def subject(labels: Mapping[str, str]) -> list[str]:
+    """What one of Prometheus' alerts is about, by its labels."""
+    return [labels[k] for k in ("host", "machine", "topic", "service", "collector") if k in labels]
 
 
 @dataclass(frozen=True)

@@ -9,10 +9,11 @@ import re
 import time
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from standfast.metrics.text import PREFIX, Sample
-from standfast.page.sight import STATES, Advice, Config, Sight
+from standfast.page.sight import STATES, Advice, Config, Sight, subject
 from standfast.probe.asker import LEAST_FREE
 from standfast.probe.certificates import SOON
 from standfast.probe.cluster_alarms import LATE
@@ -43,7 +44,7 @@ def span(seconds: float) -> str:
     """A length of time in one unit: "3 min"."""
     for unit, length in (("days", DAY), ("h", 3600), ("min", 60)):
         if seconds >= 2 * length:
-            return f"{seconds / length:.0f} {unit}"
+            return f"{seconds // length:.0f} {unit}"
     return f"{max(0.0, seconds):.{int(seconds < 10)}f} s"
 
 
@@ -78,12 +79,17 @@ class View:
     def state(self) -> str:
         """One of STATES. A machine that is cut off sees too little: the best view counts."""
         rung = min((int(one.value) for one in self.all("cluster_state")), default=len(STATES) - 1)
-        rows = [*self.consumers().values(), *self.disks().values()]
+        rows = [*self.consumers().values(), *map(self._disk, self.config.brokers)]
         ill = any(cell.tone == "bad" for row in rows for cell in row)
         return STATES[max(rung, ill or not self.heard >= set(self.config.machines))]
 
+    def troubled(self) -> list[str]:
+        """The machines and consumers with something bad in their rows."""
+        rows = (*self.machines().items(), *self.consumers().items(), *self.disks().items())
+        return list(dict.fromkeys(n for n, row in rows if any(c.tone == "bad" for c in row)))
+
     def alarms(self) -> Iterator[tuple[str, str, str, Advice]]:
-        """Cause, where, tone and advice of each alarm that stands; the machines' own first."""
+        """Cause, where, tone and advice of each alarm that stands; those that wake first."""
         found: dict[tuple[str, str], set[str]] = defaultdict(set)
         for one in self._by_name["alarm_active"]:
             if one.value:
@@ -91,13 +97,22 @@ class View:
         for labels in (one.labels for one in self._by_name["ALERTS"]):
             if labels["alertstate"] == "firing" and labels.get("raised_by") == "prometheus":
                 tone = "bad" if labels["severity"] == "critical" else "warn"
-                keys = ("host", "machine", "topic", "service", "collector")
-                found[tone, labels["cause"]] |= {labels[key] for key in keys if key in labels}
+                found[tone, labels["cause"]].update(subject(labels))
         for (tone, cause), where in sorted(found.items()):
-            rows = self.config.runbook
-            fit = (row for row in rows if re.fullmatch(re.sub("[A-Z]+", ".+", row.cause), cause))
-            other = next(row for row in rows if row.cause == "other")
-            yield cause, ", ".join(sorted(where)), tone, next(fit, other)
+            yield cause, ", ".join(sorted(where)), tone, self._advice(cause)
+
+    def _advice(self, cause: str) -> Advice:
+        """Its row of the runbook, with what the alarm itself said last."""
+        rows = self.config.runbook
+        fit = (row for row in rows if re.fullmatch(re.sub("[A-Z]+", ".+", row.cause), cause))
+        row = next(fit, None) or next(row for row in rows if row.cause == "other")
+        alarms = (one for one in self.sight.events if one.kind == "alarm")
+        if last := max(
+            (one for one in alarms if one.sentence.startswith(f"{cause}: ")), default=None
+        ):
+            ago = span(self.sight.at - last.at)
+            row = replace(row, means=f"{ago} ago{last.sentence.removeprefix(cause)}")
+        return replace(row, do=row.do.replace("UNIT", cause.partition("-")[2]))
 
     def machines(self) -> Rows:
         """Broker, in sync, leads, voter and services of each."""
@@ -171,18 +186,21 @@ class View:
         return [verdict, Cell(f"{records:,.0f}"), Cell(f"{span(self.sight.at - last.value)} ago")]
 
     def disks(self) -> Rows:
-        """How much of each broker's disk is free, and the day on which it is full."""
-        return {name: self._disk(name) for name in self.config.brokers}
+        """How much of each disk is free, and the day on which a broker's is full."""
+        return {name: self._disk(name) for name in self.config.machines}
 
     def _disk(self, name: str) -> list[Cell]:
+        server = "kafka" if name in self.config.brokers else "zookeeper"
         size, free, used, recent = (
-            self.most(f"disk_{what}_bytes", host=name, server="kafka")
+            self.most(f"disk_{what}_bytes", host=name, server=server)
             for what in ("size", "free", "used", "recent")
         )
         if size is None or free is None or used is None or recent is None:
             return [UNKNOWN, UNKNOWN]
         tone = "bad" if free < LEAST_FREE * size else ""
         room = Cell(f"{free / 1e9:,.1f} of {size / 1e9:,.1f} GB", tone)
+        if name not in self.config.brokers:
+            return [room, NOTHING]
         rate = max(self.config.bytes_per_day, recent)
         if free + used >= rate * self.config.days:  # retention deletes before
             return [room, Cell("never, at this rate", "good")]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
@@ -43,16 +44,23 @@ def event(at: float, kind: str, sentence: str, *hosts: str) -> Event:
 
 
 def merged(events: Iterable[Event]) -> list[Event]:
-    """The oldest first. What several machines tell at about the same time is one event."""
-    found: list[Event] = []
-    latest: dict[tuple[str, str], int] = {}
+    """The oldest first. What several machines tell at about the same time is one event, and so is
+    a fault or an alarm that comes again and again.
+    """
+    groups: list[list[Event]] = []
+    latest: dict[tuple[str, str], list[Event]] = {}
     for one in sorted(set(events)):
-        place = latest.get((one.kind, one.sentence))
-        if place is not None and one.hosts:
-            known = found[place]
-            if one.at - known.at < SAME and not set(one.hosts) & set(known.hosts):
-                found[place] = replace(known, hosts=tuple(sorted(known.hosts + one.hosts)))
-                continue
-        latest[one.kind, one.sentence] = len(found)
-        found.append(one)
-    return found
+        group = latest.get((one.kind, one.sentence), [])
+        repeats = one.kind in ("fault", "alarm") or all(e.hosts != one.hosts for e in group)
+        if not (group and repeats and one.at - group[-1].at < SAME):
+            groups.append(group := [])
+        group.append(one)
+        latest[one.kind, one.sentence] = group
+    return [_as_one(group) for group in groups]
+
+
+def _as_one(group: list[Event]) -> Event:
+    first, hosts = group[0], Counter(host for one in group for host in one.hosts)
+    times = max(hosts.values(), default=1)
+    more = f" ({times} times in {group[-1].at - first.at:.0f} s)" if times > 1 else ""
+    return replace(first, sentence=first.sentence + more, hosts=tuple(sorted(hosts)))

@@ -37,7 +37,8 @@ def test_a_disk_is_full_on_the_day_that_fab_status_says() -> None:
     seen = captured.seen("disk-full")
     left = {n: disk_view(captured.LAB, seen.machines[n]).days_left for n in CONFIG.brokers}
     assert any(left.values()) and not all(left.values())
-    assert {n: row[1].text for n, row in View(CONFIG, sight("disk-full")).disks().items()} == {
+    rows = View(CONFIG, sight("disk-full")).disks()
+    assert {n: rows[n][1].text for n in left} == {
         n: utc(seen.at + days * DAY) if days else "never, at this rate" for n, days in left.items()
     }
 
@@ -66,6 +67,12 @@ def test_an_alarm_comes_with_what_to_do() -> None:
     ended = sample("alarm_active", 0, cause="disk", host="kafka1")
     ((cause, where, _, advice),) = viewed(stands, ended).alarms()
     assert (cause, where, advice.cause) == ("sink-away-archive", "kafka1", "sink-away-COLLECTOR")
+
+
+def test_an_alarm_says_its_own_sentence_and_a_command_that_can_be_typed() -> None:
+    stands = sample("alarm_active", 1, cause="restarts-kafka", host="kafka1")
+    html = draw.page(CONFIG, Sight(0, 300, [stands], [event(0, "alarm", "restarts-kafka: <3")]))
+    assert "5 min ago: &lt;3. <b>Do:</b> <code>journalctl -u kafka</code>" in html
 
 
 def test_no_sentence_becomes_html() -> None:

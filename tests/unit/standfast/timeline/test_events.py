@@ -41,8 +41,13 @@ def test_what_an_entry_comes_to(entry: dict[str, str], said: tuple[str, str] | N
 
 def test_one_thing_is_told_once_and_its_repetition_again() -> None:
     told = [(2, "b"), (1, "a"), (5, "a"), (99, "c")]
-    found = merged(event(at, "fault", "it died", host) for at, host in told)
+    found = merged(event(at, "start", "it runs", host) for at, host in told)
     assert [(one.at, one.hosts) for one in found] == [(1, ("a", "b")), (5, ("a",)), (99, ("c",))]
+
+
+def test_a_crash_loop_is_one_line() -> None:
+    found = merged(event(at, "fault", "it died", "a") for at in range(0, 81, 3))
+    assert found == [event(0, "fault", "it died (27 times in 78 s)", "a")]
 
 
 def test_what_prometheus_kept_is_the_machines_own_event() -> None:
