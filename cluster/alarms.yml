@@ -153,13 +153,15 @@ other:
   rule: standfast_alarm_active{$cluster, cause!~"$causes"} == 1
 
 # --- Prometheus alone sees these: they need a history, or a look from outside. They can wait for the morning, unless
-# they say `wakes`. A rule fires when it has held for `after`. What begins with $ comes from the inventory. ---
+# they say `wakes`. A rule fires within `after` and one scrape. Of that time its metric needs `lag` seconds to show the
+# state (30 by default), and for the rest the rule must hold. What begins with $ comes from the inventory. ---
 
 unreachable:
   means: Prometheus reaches no machine of the cluster; if all are dead, none of them can tell
   after: 1 min
   by: Prometheus
   wakes: true
+  lag: 10
   do: "`fab status`; if the cluster is well, look at the monitor's network, and at `fab certs`"
   rule: absent(up{$cluster} == 1)
 not-scraped:
@@ -188,7 +190,8 @@ controllers:
     unless count(kafka_active_controller{$cluster}) < max(sum by (host) (standfast_broker_up{$cluster}))
 min-isr-differs:
   means: a topic takes writes with fewer copies than the inventory asks for, and no last stand lowered it
-  after: 3 min
+  after: 4 min
+  lag: 90
   by: Prometheus
   do: "`fab plan` shows it, and `make deploy` puts it back; `fab timeline` may say who it was"
   rule: >-
@@ -197,6 +200,7 @@ min-isr-differs:
 throttle-left:
   means: a topic's replication is throttled, and all replicas are in sync; the next recovery would be slow
   after: 5 min
+  lag: 90
   by: Prometheus
   do: "`fab status` names the command that takes it away"
   rule: >-
@@ -204,19 +208,21 @@ throttle-left:
     unless on () standfast_broker_replicas{$cluster} > standfast_broker_in_sync_replicas{$cluster}
 canary:
   means: the record that the probe sends each minute through a broker is not acknowledged
-  after: 3 min
+  after: 4 min
+  lag: 90
   by: Prometheus
   do: "`make verify` sends one, and says what the broker answers"
   rule: max by (partition) (standfast_canary_acknowledged{$cluster}) == 0
 feed-waits:
   means: a feed has had records under way for a minute without any acknowledgement
-  after: at once
+  after: 90 s
+  lag: 90
   by: Prometheus
   do: "`fab status`; if the cluster is well, the feed's own output says what refuses it"
   rule: standfast_feed_waiting_seconds > 60  # of any machine: feeds run elsewhere
 above-promise:
   means: more came in within the last day than `promise.bytes_per_day`; the disks may not hold the days that are promised
-  after: at once
+  after: 30 s
   by: Prometheus
   do: "put the true figure into the inventory; `fab plan` says whether the disks hold it"
   rule: sum(increase(kafka_received_bytes_total{$cluster, $stream}[1d])) > $bytes_per_day
@@ -230,13 +236,13 @@ disk-fills:
     and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0
 not-rolled:
   means: a deploy staged a change more than a day ago, and no roll has made it live
-  after: at once
+  after: 30 s
   by: Prometheus
   do: "`fab plan`, then `fab roll`"
   rule: time() - min by (service) (standfast_set_due_timestamp_seconds{$cluster}) > 86400
 audit-failed:
   means: the last audit found records missing or changed in a sink, or could not read everything
-  after: at once
+  after: 30 s
   by: Prometheus
   do: "[refill](operations.md#something-is-missing-in-a-database) while the log has them; then `fab audit` again"
   rule: >-
@@ -244,7 +250,7 @@ audit-failed:
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))
 audit-old:
   means: the last audit is older than half of `promise.retention_days`; a hole could leave the log unseen
-  after: at once
+  after: 30 s
   by: Prometheus
   do: "`fab audit`, best by cron each night"
   rule: time() - max by (collector) (standfast_audit_timestamp_seconds{$cluster, $collectors}) > $retention_seconds / 2

@@ -36,6 +36,7 @@ class Alarm:
     do: str
     rule: str = RAISED
     wakes: bool = False
+    lag: int = 30
 
     @property
     def own(self) -> bool:
@@ -58,11 +59,17 @@ class Alarm:
         return "critical" if self.own or self.wakes else "warning"
 
     @property
-    def holds(self) -> int:
-        """Seconds for which its rule must hold. A machine has waited before it raises its own."""
-        if self.own or self.after == "at once":
+    def delay(self) -> int:
+        """Seconds until its rule fires: from the fault, or from the alarm that a machine raises."""
+        if self.own:
             return 0
-        return 60 * int(self.after.removesuffix(" min"))
+        number, unit = self.after.split()
+        return int(number) * {"s": 1, "min": 60}[unit]
+
+    @property
+    def holds(self) -> int:
+        """Seconds for which its rule must hold."""
+        return max(0, self.delay - self.lag)
 
 
 @cache

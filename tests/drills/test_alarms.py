@@ -109,7 +109,7 @@ class Drill:
                     ("alarm", told[cause]) if row(cause).own else ("fault", self.since[cause])
                 )
                 what = f"{cause}: from the {of} until its rule fires"
-                self._figure(what, at - began, row(cause).holds + SCRAPE)
+                self._figure(what, at - began, row(cause).delay + SCRAPE)
             return True
 
         wait_until(look, DELAY, f"{', '.join(causes)} to be heard of", every=3)

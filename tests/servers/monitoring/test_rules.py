@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import subprocess
 from dataclasses import replace
@@ -78,7 +79,9 @@ def test_a_rule_fires_at_its_delay_and_not_at_a_near_miss(alarm: Alarm, tmp_path
     of, tree = case(alarm), rules(lab())
     (group,) = tree["groups"]
     group["rules"] = [rule for rule in group["rules"] if rule["alert"] == alarm.name]
-    fires = trial(alarm, of["fires"], range(int(of.get("from", 0)) + alarm.holds // 60, MINUTES))
+    fires = trial(
+        alarm, of["fires"], range(int(of.get("from", 0)) + math.ceil(alarm.holds / 60), MINUTES)
+    )
     assert not tried(tmp_path, tree, fires, trial(alarm, of["silent"], range(0)))
 
 
