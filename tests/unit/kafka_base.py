@@ -113,3 +113,8 @@ class Kafka:
         _library.rd_kafka_mock_broker_push_request_error_rtts(
             self._cluster, c_int32(1), PRODUCE, c_size_t(1), 0, 60_000
         )
+
+    def knows(self, topic: str, known: bool) -> None:
+        """Say that a topic is there, or that it is not, as a broker does that has just started."""
+        error = 0 if known else KafkaError.UNKNOWN_TOPIC_OR_PART
+        _library.rd_kafka_mock_topic_set_error(self._cluster, topic.encode(), error)

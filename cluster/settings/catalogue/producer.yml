@@ -50,6 +50,8 @@ also_checked:
     safe: {between: [10, 1000], why: "a new leader would not be found for so long"}
   - name: topic.metadata.refresh.interval.ms
     safe: {between: [500, 60000], why: "a topic that a starting broker does not know yet would count as deleted for so long"}
+  - name: topic.metadata.propagation.max.ms
+    safe: {between: [500, 30000], why: "after all brokers have started anew nothing might be sent for so long"}
   - name: retry.backoff.ms
     safe: {between: [10, 1000], why: "each retry would wait so long"}
   - name: retry.backoff.max.ms

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from confluent_kafka import KafkaError
+from confluent_kafka import KafkaError, KafkaException
 
 from standfast import clients
 from standfast.__main__ import main
@@ -147,6 +147,27 @@ def test_what_the_library_gives_back_is_sent_again_before_what_follows_it(
     ledger = read_ledger(tmp_path / "l")
     assert ledger.acknowledged == Ranges([(1, 4)])
     assert not ledger.once  # the ledger says that they may be there twice
+
+
+def test_a_topic_that_a_starting_broker_denied_is_written_soon_after(broker: Kafka) -> None:
+    """With the library's own setting each of the two waits takes 30 s."""
+
+    def denied() -> bool:
+        try:
+            f._producer.produce("trades", b"knock")
+        except KafkaException as error:
+            return bool(error.args[0].name() == "_UNKNOWN_TOPIC")
+        return False
+
+    with Feed([broker.bootstrap], "trades") as f:
+        f.send(b"k", b"1")
+        until(lambda: f.acknowledged, "the first is acknowledged")
+        broker.knows("trades", False)
+        until(denied, "the library takes the topic for deleted")
+        broker.knows("trades", True)
+        until(lambda: not denied(), "it believes that the topic is there")
+        f.send(b"k", b"2")
+    assert f.acknowledged == 2
 
 
 def test_after_a_fatal_error_a_new_producer_sends_what_waited_in_its_order(
