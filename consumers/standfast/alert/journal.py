@@ -6,6 +6,7 @@ import json
 import os
 import selectors
 import subprocess
+from pathlib import Path
 from typing import IO, Any
 
 from standfast.alert.decide import Book
@@ -16,20 +17,35 @@ FOLLOW = (
     "journalctl", "--follow", "--no-tail", "--all", "--quiet", "--output=json",
     "PRIORITY=0", "PRIORITY=1", "PRIORITY=2",
 )  # fmt: skip
+BOOT = Path("/proc/sys/kernel/random/boot_id")
 BLOCK = 1 << 16
 LONGEST = 1 << 22  # bytes: longer than any line of the journal
+
+
+def start(book: Book) -> str:
+    """journalctl's option for where to go on: at the known line itself. Where that is gone, it
+    begins with the next one that is there.
+    """
+    if not book.cursor:
+        return f"--since=@{int(book.since)}"
+    parts = book.cursor.split(";")
+    if f"b={BOOT.read_text().strip().replace('-', '')}" not in parts:
+        # A power cut may take the journal's end. Its numbers are then given to new lines, which
+        # would all be skipped. Without the number journalctl goes by the line's time.
+        parts = [part for part in parts if not part.startswith(("s=", "i="))]
+    return f"--cursor={';'.join(parts)}"
 
 
 class Journal:
     """One journalctl; `ended` is whether it has nothing more to say."""
 
     def __init__(self, follow: tuple[str, ...], book: Book) -> None:
-        # From the known line itself: where it is gone, journalctl begins with the next that is
-        # there. After it, it would leave that one out.
-        start = f"--cursor={book.cursor}" if book.cursor else f"--since=@{int(book.since)}"
         self._error = scratch()
         self._process = subprocess.Popen(
-            [*follow, start], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self._error
+            [*follow, start(book)],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=self._error,
         )
         assert self._process.stdout is not None
         self._out: IO[bytes] = self._process.stdout

@@ -19,7 +19,8 @@ import pytest
 from standfast import textfile
 from standfast.alert import send
 from standfast.alert.alert import Alert, Config
-from standfast.alert.decide import Message
+from standfast.alert.decide import Book, Message
+from standfast.alert.journal import BOOT, start
 from standfast.alert.send import post
 from standfast.errors import Failure, UserError
 from standfast.supervision import Stop
@@ -249,6 +250,13 @@ def test_a_journal_that_does_not_know_the_line_is_read_by_the_clock(
     host.alarm("a: heard")
     wait(lambda: host.told() == ["lab kafka1: a: heard"])
     host.end()
+
+
+def test_after_a_boot_the_journals_numbers_are_not_believed() -> None:
+    """After a power cut journald gave the known line's number to a much later one."""
+    this = f"s=60;i=90e;b={BOOT.read_text().strip().replace('-', '')};m=58;t=66;x=c2"
+    assert start(Book(0, this)) == f"--cursor={this}"
+    assert start(Book(0, "s=60;i=90e;b=4d;m=58;t=66;x=c2")) == "--cursor=b=4d;m=58;t=66;x=c2"
 
 
 # --- the webhook ---
