@@ -75,7 +75,9 @@ def held(
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
     found = [_ends(identity, own, now)]
     if stale:
-        found.append((f"its process shows another one until it restarts: {RENEW} {identity}", DUE))
+        found.append(
+            (f"its process shows another one until it restarts: {RENEW} -i {identity}", DUE)
+        )
     serials = {}
     for place, answer in (servers or {}).items():
         serials[place] = ""

@@ -56,7 +56,9 @@ def test_a_server_that_shows_another_one_or_none_is_not_good(shown: tuple[str, s
 def test_a_consumer_shows_the_new_one_after_its_next_start(shown: tuple[str, str]) -> None:
     found = held("kafka1", "collector", shown[0], datetime.now(UTC), stale=True)
     assert found.code == DUE
-    assert found.wrong == ("its process shows another one until it restarts: fab renew collector",)
+    assert found.wrong == (
+        "its process shows another one until it restarts: fab renew -i collector",
+    )
 
 
 @pytest.mark.parametrize(("text", "says"), [("", "is missing"), ("nothing", "cannot be read")])
