@@ -65,12 +65,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Watch until SIGTERM."""
     host = local.read(args.config)
-    threading.excepthook = _fatal
+    stop = Stop().install()
+    threading.excepthook = partial(fatal, stop)
     try:
         args.state.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise UserError("--state", f"{args.state}: {error.strerror}") from error
-    watch(host, args.state, Stop().install(), process.of_unit)
+    watch(host, args.state, stop, process.of_unit)
     return 0
 
 
@@ -253,7 +254,10 @@ def _write(path: Path, host: Host, watches: list[Watch]) -> None:
         say(f"probe: {path}: {error.strerror}", 4)
 
 
-def _fatal(what: threading.ExceptHookArgs) -> None:
+def fatal(stop: Stop, what: threading.ExceptHookArgs) -> None:
+    """A thread has failed: raise an alarm and end, unless the probe is ending anyway."""
+    if stop:  # Python lets a look that is under way begin no more threads
+        return
     # An asker that ends would look like a server that is silent: better no probe than that one.
     name = what.thread.name if what.thread else "?"
     alarm("probe", f"the probe ends, and begins anew: {name} failed: {what.exc_value!r}")

@@ -335,3 +335,14 @@ def test_the_disk_is_never_written_through_a_link(tmp_path: Path) -> None:
 def test_a_zookeeper_that_answers_nonsense_or_nothing_gives_no_answer_in_time() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(TimeoutError):
         questions.zookeeper_mode(f"127.0.0.1:{silent.getsockname()[1]}", 0.3)
+
+
+@pytest.mark.parametrize("stopping", [False, True])
+def test_a_thread_that_fails_is_an_alarm_unless_a_roll_ends_the_probe(
+    stopping: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    stop, ended = Stop(), list[int]()
+    stop.asked = stopping
+    monkeypatch.setattr("os._exit", ended.append)
+    probe.fatal(stop, threading.ExceptHookArgs((RuntimeError, RuntimeError(), None, None)))
+    assert ("alarm probe: " in capsys.readouterr().err) == bool(ended) != stopping
