@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable
+from functools import cache
 
 import connect
 from cluster.files.entrances import listens
@@ -30,8 +31,12 @@ door = http.HTTPSConnection(address, context=context) if tls else http.HTTPConne
 door.request("GET", path)
 sys.stdout.buffer.write(door.getresponse().read())
 """
-# What has just started has its metrics within two scrapes. All checks share that time.
-UNTIL = time.monotonic() + 3 * SCRAPE
+
+
+@cache
+def deadline() -> float:
+    """What has just started has its metrics within two scrapes. All checks share that time."""
+    return time.monotonic() + 3 * SCRAPE
 
 
 def soon(name: str, judge: Callable[[str], list[Finding]], *asked: str) -> None:
@@ -42,7 +47,7 @@ def soon(name: str, judge: Callable[[str], list[Finding]], *asked: str) -> None:
             found = judge(machines.run(cluster, cluster.machines[name], command, GET, *asked))
         except (OSError, ValueError, KeyError) as error:
             unasked(name, error)
-        if not found or time.monotonic() > UNTIL:
+        if not found or time.monotonic() > deadline():
             return hold(found)
         time.sleep(2)
 
