@@ -2,8 +2,6 @@
 
 Ends with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
 Ends with 3 where all of that holds and a pause was longer than its target.
-
-Over 300 lines: it is one story, told from top to bottom.
 """
 
 from __future__ import annotations

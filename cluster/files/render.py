@@ -13,6 +13,7 @@ import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from cluster.files import layout, readback
 from cluster.files.entrances import Entrance, entrances, listens, of_monitor
@@ -262,17 +263,17 @@ class _Renderer:
     def monitor(self, machine: Monitor) -> list[FileSet]:
         cluster, wall = self.cluster, self.cluster.firewall
 
-        def service(name: str, *files: str) -> FileSet:
+        def service(name: str, *files: str, **values: Any) -> FileSet:
             return self.set_of(
                 name, "standfast-monitor", *files, f"standfast-{name}.service",
-                machine=machine, listens=listens(cluster, machine), rules=rules.rules(cluster),
-                scrape=rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}"),
+                machine=machine, listens=listens(cluster, machine), **values,
             )  # fmt: skip
 
         routes, shown = service("alertmanager", "alertmanager.yml"), service("page")
         if machine.alertmanager:  # it has the keys to the site's pagers
             own = {"alertmanager.yml": machine.alertmanager.read_text("utf-8")}
             routes = replace(routes, files={**routes.files, **own}, secrets=frozenset(own))
+        scrape = rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}")
         users = {"sysusers.conf": layout.USERS}
         return [
             self.set_of("base", "root", *users, links=users, voter=False, broker=False),
@@ -280,7 +281,13 @@ class _Renderer:
             self.alert(machine),
             replace(shown, files={**shown.files, "page.toml": page(cluster, machine)}),
             routes,
-            service("prometheus", "prometheus.yml", "rules.yml"),
+            service(
+                "prometheus",
+                "prometheus.yml",
+                "rules.yml",
+                rules=rules.rules(cluster),
+                scrape=scrape,
+            ),
         ]
 
     def guardian(self, machine: Host) -> FileSet:

@@ -32,7 +32,7 @@ from cluster.settings.values import topic_settings
 from cluster.words import listed, places
 from tasks.backup import archive, tree
 from tasks.deploy import deploy
-from tasks.lock import Held, Lock
+from tasks.lock import Lock, ending
 from tasks.recovery import ensemble
 
 START = "fab status; make deploy starts what is stopped"
@@ -65,16 +65,8 @@ def main(file: str, yes: bool) -> int:
     if brokers := sorted(cluster.without & cluster.hosts.keys()):
         why = "a broker's disk may have what no other has; only a witness can be left out"
         connect.die(f"restore: without {listed(brokers)}: {why}", code=2)
-    again = f"fab restore {file} goes on from here"
-    try:
-        with Lock(cluster, cluster.there(cluster.nodes), "a restore"):
-            return _restore(cluster, console, before, yes)
-    except Held as error:
-        connect.die(f"restore: {error}")
-    except OSError as error:
-        connect.die(f"restore: {error}\nnext: {again}")
-    except KeyboardInterrupt:
-        connect.die(f"restore: interrupted; {again}", code=130)
+    with ending("restore", f"fab restore {file}"), Lock(cluster, cluster.present, "a restore"):
+        return _restore(cluster, console, before, yes)
 
 
 def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes: bool) -> int:
