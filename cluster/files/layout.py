@@ -31,5 +31,5 @@ GUARDED = f"{STATE}/guardian/journal.jsonl"  # what the guardian did
 METRICS = f"{STATE}/metrics"  # metrics that outlive a boot, and the site's own: *.prom
 ALERTS = f"{STATE}/alert/state.json"  # what the alert service knows
 LAST_STAND = f"{RUN}/guardian/last-stand.json"  # is there while one lasts
-NARROWED = f"{SETS}/ensemble"  # is there while ZooKeeper's ensemble is narrowed
+NARROWED = f"{SETS}/ensemble"  # has files while ZooKeeper's ensemble is narrowed
 SECURING = "securing.toml"  # is among the files of "base" while `fab secure` moves the cluster

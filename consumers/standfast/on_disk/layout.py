@@ -11,4 +11,4 @@ ALERTS = Path("/var/lib/standfast/alert/state.json")  # what the alert service k
 ROLLS = Path("/var/lib/standfast/roll.jsonl")  # the journal of rolls
 GUARDED = Path("/var/lib/standfast/guardian/journal.jsonl")  # what the guardian did
 LAST_STAND = RUN / "guardian/last-stand.json"  # is there while one lasts
-NARROWED = SETS / "ensemble"  # is there while ZooKeeper's ensemble is narrowed
+NARROWED = SETS / "ensemble"  # has files while ZooKeeper's ensemble is narrowed

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 
+from standfast.ensemble.ensemble import RECORD
 from standfast.metrics.text import Sample, parsed, publish, sample
 from standfast.on_disk.layout import NARROWED, SETS
 from standfast.probe import process
@@ -55,7 +56,7 @@ class Machine(Turns):
         found += [
             *sets(SETS),
             *units(self._host),
-            sample("ensemble_narrowed", os.path.lexists(NARROWED)),
+            sample("ensemble_narrowed", os.path.lexists(NARROWED / RECORD)),
         ]
         found.append(sample("machine_timestamp_seconds", time.time()))
         publish("machine", [*found, *(one for server in servers for one in of_server(server))])

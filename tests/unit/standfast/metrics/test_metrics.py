@@ -23,7 +23,7 @@ from standfast.feed import Feed, figures
 from standfast.metrics.text import CATALOGUE, PREFIX, parsed, publish, sample, text
 from standfast.page import history
 from standfast.probe import machine_figures
-from standfast.servers.local import Server
+from standfast.servers.local import Host, Server
 from tests.unit.verify_base import lab
 
 
@@ -109,3 +109,15 @@ def test_a_set_is_due_from_when_it_was_staged(tmp_path: Path) -> None:
     os.utime(tmp_path / "kafka/staged", (5, 5), follow_symlinks=False)
     due = [one for one in machine_figures.sets(tmp_path) if "due" in one.name]
     assert due == [sample("set_due_timestamp_seconds", 5, service="kafka")]
+
+
+def test_the_folder_that_a_last_stand_leaves_is_no_narrowed_ensemble(
+    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(machine_figures, "NARROWED", tmp_path)
+    monkeypatch.setattr(machine_figures, "happened", lambda _: [])
+    record = tmp_path / "record.json"
+    for change, narrowed in ((record.touch, 1), (record.unlink, 0)):
+        change()
+        machine_figures.Machine(Host("kafka1")).turn(0)
+        assert values(folder / "machine.prom")["ensemble_narrowed"] == narrowed
