@@ -27,6 +27,17 @@ PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 # Natives of systems that no host runs.
 EXCLUDED_CLASSIFIERS = "osx-x86_64,osx-aarch_64,windows-x86_64"
 MAVEN_SECONDS = 900
+REPOSITORY = Path.home() / ".m2" / "repository"
+# Maven cannot pin a plugin by checksum, so a build lets none run. Maven itself fetches a project's
+# jars first, and then stops at this part of the plugin, which is nowhere.
+BARRED = "no-plugin-may-run"
+_BAR = f"""<build><plugins><plugin>
+  <artifactId>{PLUGIN.split(":")[1]}</artifactId><version>{PLUGIN.split(":")[2]}</version>
+  <dependencies><dependency>
+    <groupId>standfast</groupId><artifactId>{BARRED}</artifactId><version>1</version>
+    <scope>system</scope><systemPath>/dev/null/{BARRED}</systemPath>
+  </dependency></dependencies>
+</plugin></plugins></build></project>"""
 _HEADER = """\
 # Every jar of the archives: SHA-256, file, Maven coordinates. One that differs stops the build.
 # Made by `python -m dist --relock` from the poms beside it.
@@ -40,6 +51,12 @@ class Jar:
     sha256: str
     name: str
     coordinates: str
+
+    @property
+    def folder(self) -> str:
+        """Where a repository of Maven's has it."""
+        group, artifact, *_, version = self.coordinates.split(":")
+        return f"{group.replace('.', '/')}/{artifact}/{version}"
 
 
 Lock = dict[str, dict[str, Jar]]  # archive -> file name -> jar
@@ -94,17 +111,21 @@ def fetch(archive: str, lock: Lock, cache: Path, pins: Path = HERE) -> Path:
     in `pins`.
 
     Taken from `cache` where it has them all; else Maven fetches them. Raises BuildError that
-    names the first jar that differs, is missing or is not in the lock.
+    names the first jar that differs or is missing.
     """
     folder = cache / "jars" / archive
     wanted = lock.get(archive, {})
-    if folder.is_dir() and not differences(archive, wanted, _hashes(folder), pins=pins):
+    if folder.is_dir() and _hashes(folder) == {name: jar.sha256 for name, jar in wanted.items()}:
         return folder
     with tempfile.TemporaryDirectory(dir=_made(cache), prefix="maven-") as temp:
-        coordinates = _run_maven(archive, Path(temp), pins)
-        found = Path(temp) / "jars"
-        problems = differences(archive, wanted, _hashes(found), coordinates, pins)
-        if problems:
+        pom, found = Path(temp) / "pom.xml", _made(Path(temp) / "jars")
+        pom.write_text((pins / f"{archive}.pom.xml").read_text().replace("</project>", _BAR))
+        if BARRED not in (said := _maven(pom, f"{PLUGIN}:list").stdout):
+            raise BuildError("mvn", _reason(said, archive))
+        for jar in wanted.values():
+            if (path := REPOSITORY / jar.folder / jar.name).exists():
+                shutil.copy(path, found)
+        if problems := differences(archive, wanted, _hashes(found), pins):
             more = f" (and {len(problems) - 1} more like this)" if len(problems) > 1 else ""
             raise BuildError(problems[0].place, problems[0].what + more)
         shutil.rmtree(folder, ignore_errors=True)
@@ -116,7 +137,15 @@ def resolve(archive: str, cache: Path, pins: Path = HERE) -> dict[str, Jar]:
     """What Maven brings for `archive` now, as lines for a new lock; the jars stay in the cache."""
     folder = cache / "jars" / archive
     with tempfile.TemporaryDirectory(dir=_made(cache), prefix="maven-") as temp:
-        coordinates = _run_maven(archive, Path(temp), pins)
+        listing = Path(temp) / "list"
+        done = _maven(
+            pins / f"{archive}.pom.xml", f"{PLUGIN}:copy-dependencies", f"{PLUGIN}:list",
+            "-DincludeScope=runtime", f"-DexcludeClassifiers={EXCLUDED_CLASSIFIERS}",
+            f"-DoutputDirectory={temp}/jars", f"-DoutputFile={listing}",
+        )  # fmt: skip
+        if done.returncode != 0 or not listing.exists():
+            raise BuildError("mvn", _reason(done.stdout, archive))
+        coordinates = _coordinates(listing.read_text())
         shutil.rmtree(folder, ignore_errors=True)
         (Path(temp) / "jars").replace(_made(folder.parent) / archive)
     return {
@@ -126,41 +155,26 @@ def resolve(archive: str, cache: Path, pins: Path = HERE) -> dict[str, Jar]:
 
 
 def differences(
-    archive: str,
-    wanted: dict[str, Jar],
-    found: dict[str, str],
-    coordinates: dict[str, str] | None = None,
-    pins: Path = HERE,
+    archive: str, wanted: dict[str, Jar], found: dict[str, str], pins: Path = HERE
 ) -> list[BuildError]:
-    """Each jar of `found` (file name -> SHA-256) that is not as locked, each that is missing."""
+    """Each locked jar that `found` (file name -> SHA-256) lacks, or has with another content."""
     problems = []
     place = os.path.relpath(pins, ROOT)
-    for name in sorted(set(wanted) | set(found)):
+    for name, jar in sorted(wanted.items()):
         if name not in found:
-            what = f"is in {place}/{LOCK}, but {place}/{archive}.pom.xml does not bring it"
-        elif name not in wanted:
-            origin = (coordinates or {}).get(name, name)
-            what = f"({origin}) is not in {place}/{LOCK}, but {place}/{archive}.pom.xml brings it"
-        elif found[name] != wanted[name].sha256:
-            group, artifact, *_, version = wanted[name].coordinates.split(":")
-            repository = f"~/.m2/repository/{group.replace('.', '/')}/{artifact}/{version}"
-            problems.append(
-                BuildError(
-                    f"{archive}: {name}",
-                    f"differs from {place}/{LOCK} (locked {wanted[name].sha256[:12]}…, "
-                    f"found {found[name][:12]}…): delete {repository} and run again; "
-                    "if it differs still, somebody changed it: do not use it",
-                )
+            what = (
+                f"is in {place}/{LOCK}, but {place}/{archive}.pom.xml does not bring it; "
+                f"if that is meant, run `{RELOCK}` and look at the diff"
             )
-            continue
+        elif found[name] != jar.sha256:
+            what = (
+                f"differs from {place}/{LOCK} (locked {jar.sha256[:12]}…, "
+                f"found {found[name][:12]}…): delete ~/.m2/repository/{jar.folder} and run again; "
+                "if it differs still, somebody changed it: do not use it"
+            )
         else:
             continue
-        problems.append(
-            BuildError(
-                f"{archive}: {name}",
-                f"{what}; if that is meant, run `{RELOCK}` and look at the diff",
-            )
-        )
+        problems.append(BuildError(f"{archive}: {name}", what))
     return problems
 
 
@@ -173,18 +187,19 @@ def _hashes(folder: Path) -> dict[str, str]:
     return {jar.name: sha256(jar) for jar in sorted(folder.glob("*.jar"))}
 
 
-def _run_maven(archive: str, temp: Path, pins: Path) -> dict[str, str]:
-    """Fill `temp`/jars; returns file name -> coordinates."""
-    listing = temp / "list"
+def _maven(pom: Path, *words: str) -> subprocess.CompletedProcess[str]:
     command = [
-        "mvn", "--batch-mode", "--quiet", "--strict-checksums",
-        "--file", str(pins / f"{archive}.pom.xml"),
-        f"{PLUGIN}:copy-dependencies", f"{PLUGIN}:list",
-        "-DincludeScope=runtime", f"-DexcludeClassifiers={EXCLUDED_CLASSIFIERS}",
-        f"-DoutputDirectory={temp / 'jars'}", f"-DoutputFile={listing}", "-Dstyle.color=never",
+        "mvn", "--batch-mode", "--quiet", "--strict-checksums", "-Dstyle.color=never",
+        f"-Dmaven.repo.local={REPOSITORY}", "--file", str(pom), *words,
     ]  # fmt: skip
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=MAVEN_SECONDS)
+        return subprocess.run(
+            command,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=MAVEN_SECONDS,
+        )
     except FileNotFoundError:
         raise BuildError(
             "mvn", "not found: install it (apt-get install maven) and run again"
@@ -193,9 +208,6 @@ def _run_maven(archive: str, temp: Path, pins: Path) -> dict[str, str]:
         raise BuildError(
             "mvn", f"not done after {MAVEN_SECONDS} s: is the network slow? Run again"
         ) from None
-    if done.returncode != 0 or not listing.exists():
-        raise BuildError("mvn", _reason(done.stdout + done.stderr, archive))
-    return _coordinates(listing.read_text())
 
 
 def _reason(output: str, archive: str) -> str:

@@ -1,9 +1,12 @@
-"""The lock of the jars: one that differs, is missing or too many stops the build and is named."""
+"""The lock of the jars: one that differs or is missing stops the build and is named."""
 
 from __future__ import annotations
 
+import hashlib
 import subprocess
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -37,10 +40,21 @@ def test_a_jar_that_is_missing_is_named() -> None:
     )
 
 
-def test_a_jar_too_many_is_named_with_where_it_is_from() -> None:
-    found = {ZSTD.name: ZSTD.sha256, NETTY.name: NETTY.sha256, "evil.jar": "d" * 64}
-    (problem,) = jars.differences("kafka", LOCKED, found, {"evil.jar": "org.evil:evil:1"})
-    assert str(problem).startswith("kafka: evil.jar: (org.evil:evil:1) is not in dist/jars.lock")
+def test_only_what_is_locked_is_taken_and_only_where_no_plugin_ran(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    jar = replace(ZSTD, sha256=hashlib.sha256(b"").hexdigest())
+    for folder in (tmp_path / "m2" / jar.folder, tmp_path / "jars/kafka"):
+        folder.mkdir(parents=True)
+        (folder / jar.name).touch()
+        (folder / "evil.jar").touch()
+    said = iter(["", f"[ERROR] Could not find artifact standfast:{jars.BARRED}:jar:1"])
+    monkeypatch.setattr(jars, "REPOSITORY", tmp_path / "m2")
+    monkeypatch.setattr(jars, "_maven", lambda *_: SimpleNamespace(stdout=next(said)))
+    with pytest.raises(BuildError, match="could not fetch"):
+        jars.fetch("kafka", {"kafka": {jar.name: jar}}, tmp_path)
+    taken = jars.fetch("kafka", {"kafka": {jar.name: jar}}, tmp_path)
+    assert [path.name for path in taken.iterdir()] == [jar.name]
 
 
 def test_a_lock_is_read_as_it_was_written(tmp_path: Path) -> None:
