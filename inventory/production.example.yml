@@ -144,7 +144,8 @@ consumers:
     dead_letter: trades.dead-letter     # for records that the sink cannot take, with the reason
     settings:                           # changes to the consumer's settings (librdkafka's names)
       queued.max.messages.kbytes: 65536
-  # A script of your own gets the same user, limits and supervision.
+  # A script of your own gets the same user, limits and supervision. One with a `group.instance.id`, as this one,
+  # keeps its partitions over a restart: after a roll that changed its topics, stop it on one host for 15 s.
   large-trades:
     command: [python3, large_trades.py]           # run in the folder with its files
     files: [inventory/scripts/large_trades.py]    # laid side by side, so each name once

@@ -21,14 +21,14 @@ import connect
 import tasks
 from cluster.model import Cluster
 from standfast.audit.together import Audit
-from standfast.ranges import Ranges
 from tasks import lock
 from tasks.audit import audit as auditing
 from tasks.audit.screen import many, show
 
 SECONDS = 600.0  # for one part
 PART = 100_000  # records brought between two steps of the bar
-PAIRS = 500  # ranges in one command
+PAIRS = 400  # ranges in one command: each may have a topic's name, and a command has 128 KB
+Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (first, last) offsets
 
 
 @dataclass
@@ -126,12 +126,12 @@ def bring_all(
         bar = progress.add_task("bringing", total=missing)
         for name, audit in found.audits.items():
             host = _host(cluster, audit)
-            for place, part in parts(audit):
-                one = bring(cluster, host, name, place, part, rate)
+            for part, size in parts(audit):
+                one = bring(cluster, host, name, part, size, rate)
                 total.stored += one.stored
                 total.seen += one.seen
                 total.unfit += one.unfit
-                progress.advance(bar, len(part))
+                progress.advance(bar, size)
     left = missing - total.stored - total.seen - total.unfit
     console.print(f"brought {total.stored:,} of {missing:,} records")
     if left:
@@ -147,32 +147,30 @@ def _host(cluster: Cluster, audit: Audit) -> str:
     return next(host for host in cluster.there(cluster.hosts) if host not in audit.unasked)
 
 
-def parts(audit: Audit) -> Iterator[tuple[tuple[str, int], Ranges]]:
-    """What is missing, in pieces of at most PART records and PAIRS ranges. Pure."""
+def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
+    """What is missing, in pieces of at most PART records and PAIRS ranges, each with its number of
+    records. Pure.
+    """
+    part: Part = {}
+    size = pairs = 0
     for p in audit.partitions:
-        pairs: list[tuple[int, int]] = []
-        size = 0
         for begin, end in p.missing:
             first = begin
             while first <= end:
                 last = min(end, first + PART - size - 1)
-                pairs.append((first, last))
-                size += last - first + 1
-                first = last + 1
-                if size >= PART or len(pairs) >= PAIRS:
-                    yield (p.topic, p.number), Ranges(pairs)
-                    pairs, size = [], 0
-        if pairs:
-            yield (p.topic, p.number), Ranges(pairs)
+                part.setdefault(p.topic, {}).setdefault(p.number, []).append((first, last))
+                size, pairs, first = size + last - first + 1, pairs + 1, last + 1
+                if size >= PART or pairs >= PAIRS:
+                    yield part, size
+                    part, size, pairs = {}, 0, 0
+    if part:
+        yield part, size
 
 
-def bring(
-    cluster: Cluster, host: str, name: str, place: tuple[str, int], part: Ranges, rate: float
-) -> Brought:
-    """One piece, by the collector's own program on a host. Raises OSError."""
-    topic, number = place
-    wanted = shlex.quote(json.dumps({topic: {str(number): part.pairs()}}))
+def bring(cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float) -> Brought:
+    """One piece of `size` records, by the collector's own program on a host. Raises OSError."""
+    wanted = shlex.quote(json.dumps(part))
     line = auditing.command(cluster, name, "refill", f"--rate {rate:g} --offsets {wanted}")
-    answer = json.loads(connect.run(cluster, host, line, SECONDS + len(part) / (rate or 1e9)))
+    answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
     unfit = sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)
     return Brought(answer["stored"], answer["seen"], unfit)

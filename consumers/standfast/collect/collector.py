@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from standfast import clients
+from standfast import clients, textfile
 from standfast.collect import strangers
 from standfast.collect.config import Config, load
 from standfast.collect.dead_letters import NotSent
@@ -63,20 +63,37 @@ def run(args: argparse.Namespace) -> int:
     stop, watchdog = Stop().install(), Watchdog()
     starts = Starts(config.state / "starts.json")
     crashes = starts.begin()
+    session = int(config.consumer.get("session.timeout.ms", "45000")) / 1000
     if crashes >= Starts.LIMIT:
-        session = int(config.consumer.get("session.timeout.ms", "45000")) / 1000
         say(
             f"{crashes} starts without progress: staying away for {2 * session:.0f} s, "
             "so that the others take these partitions",
             priority=3,
         )
         stop.wait(2 * session, watchdog, "staying away after a crash loop")
+    leave_for_other_topics(config, stop, watchdog, 2 * session)
     if not stop:
         gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
         strangers.watch(config.bootstrap, config.group, config.name)
         Collector(config, stop, watchdog, starts).run()
     starts.progress()  # stopped because it was asked to
     return 0
+
+
+def leave_for_other_topics(config: Config, stop: Stop, watchdog: Watchdog, seconds: float) -> None:
+    """Stay away for `seconds` where the last start had other topics. A static member that is back
+    within its session gets its old partitions again, whatever it asks for now.
+    """
+    noted, topics = config.state / "topics", " ".join(sorted(config.topics))
+    try:
+        before = noted.read_text(errors="replace") if noted.exists() else None
+        if before not in (None, topics):
+            say(f"other topics: staying away for {seconds:.0f} s, so that the group shares anew")
+            stop.wait(seconds, watchdog, "staying away for other topics")
+        if before != topics and not stop:
+            textfile.write(noted, topics)
+    except OSError as error:  # a full disk keeps no collector from a sink elsewhere
+        say(f"{noted}: {error.strerror}", priority=4)
 
 
 class Collector:

@@ -127,9 +127,9 @@ def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str,
     librdkafka sends this question to the controller alone. While that is away, it connects some
     thousand times a second, until the question's time-out.
     """
-    asked = [bytes(16) + _compact(topic) + b"\0" for topic in topics]
+    asked = [bytes(16) + _count(len(topic)) + topic.encode() + b"\0" for topic in topics]
     # Tagged fields end the header; no topic is to be made, and nobody asks who may do what.
-    content = b"\0" + bytes([len(asked) + 1]) + b"".join(asked) + b"\0\0\0"
+    content = b"\0" + _count(len(asked)) + b"".join(asked) + b"\0\0\0"
     return parse(kept.kafka_answer(address, METADATA, 12, content, ANSWER_SECONDS))
 
 
@@ -162,7 +162,9 @@ def parse(answer: bytes) -> tuple[str, dict[str, str]]:
     return controller, ids
 
 
-def _compact(text: str) -> bytes:
-    """A text in the compact form; a topic's name is at most 249 bytes long."""
-    size = len(text) + 1
-    return (bytes([size]) if size < 128 else bytes([size & 127 | 128, size >> 7])) + text.encode()
+def _count(items: int) -> bytes:
+    """How many items or bytes follow, in the compact form: one more, seven bits a byte."""
+    left, found = items + 1, b""
+    while left > 127:
+        left, found = left >> 7, found + bytes([left & 127 | 128])
+    return found + bytes([left])

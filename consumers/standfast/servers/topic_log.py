@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 ANSWER = 10.0  # seconds for one question to the brokers
 PAUSE = 0.2  # seconds between two questions
 BATCH = 10_000
-WAIT = 0.1  # seconds in which a batch fills: the last one of a partition never does
+WAIT = 0.1  # seconds in which a batch fills
 SILENCE = 30.0  # seconds without a word of a partition, after which it counts as unreadable
 READING = 10.0  # seconds to read in, at least, however late the ends were known
 
@@ -113,9 +113,9 @@ class Stretch:
         if self.start >= self.end:
             return
         self.consumer.assign([TopicPartition(self.topic, self.number, self.start)])
-        heard = time.monotonic()
+        heard, left = time.monotonic(), self.end - self.start
         while time.monotonic() - heard < SILENCE:
-            messages = self.consumer.consume(BATCH, WAIT)
+            messages = self.consumer.consume(min(BATCH, left), WAIT)  # more would be waited for
             for message in messages:
                 error, offset = message.error(), message.offset()
                 if error is not None and error.name() != "_PARTITION_EOF":
@@ -126,7 +126,8 @@ class Stretch:
                 # An end below `end` is none: a new leader may not know yet how far its log goes.
                 if error is None:
                     yield message
-                    if offset + 1 >= self.end:
+                    left = self.end - offset - 1
+                    if not left:
                         return
             if messages:  # whoever takes them may have taken long
                 heard = time.monotonic()

@@ -40,6 +40,7 @@ from standfast.topics.plan import (
     differences,
     read,
 )
+from standfast.topics.rights import AT_ONCE
 
 if TYPE_CHECKING:
     import argparse
@@ -52,6 +53,7 @@ PAUSE = 0.2  # seconds between two looks
 # after a new look, goes to the new one.
 PATIENCE = 5.0
 CONTACT = 5.0  # seconds until one of the brokers answers, two of three being dead
+EACH = 0.1  # seconds that the deadline is longer for each partition and each right
 
 
 # What passes by itself while a new controller is found, beside what librdkafka calls retriable.
@@ -60,7 +62,10 @@ PASSING = {
     KafkaError._TRANSPORT,
     KafkaError.REQUEST_TIMED_OUT,
     KafkaError.NOT_CONTROLLER,
+    KafkaError.UNKNOWN_TOPIC_OR_PART,  # one broker has heard of a new one, and another not yet
+    # Of a request that came twice: the first took longer than it was waited for.
     KafkaError.TOPIC_ALREADY_EXISTS,
+    KafkaError.INVALID_PARTITIONS,
 }
 
 
@@ -80,7 +85,8 @@ def run(args: argparse.Namespace) -> int:
     """0: as desired; 2: differences (--check); 1: refused, or the cluster did not answer."""
     desired = read(args.config)
     admin = clients.admin(desired.bootstrap)
-    end = time.monotonic() + args.deadline
+    size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)
+    end = time.monotonic() + args.deadline + EACH * size
     changes = differences(desired, look(admin, desired))
     denied = rights.differences(admin, desired)
     every = [*changes, *denied]
@@ -167,16 +173,18 @@ def apply(admin: AdminClient, desired: Desired, changes: Iterable[Change]) -> No
 
 def converge(admin: AdminClient, desired: Desired, changes: list[Change], end: float) -> None:
     """Apply the changes; where the cluster is between two controllers, again until `end`."""
+    pause = 0.0
     while True:
         try:
-            apply(admin, desired, changes)
+            if pause:  # what seemed to fail may have been done
+                changes = differences(desired, look(admin, desired))
+            for first in range(0, len(changes), AT_ONCE):
+                apply(admin, desired, changes[first : first + AT_ONCE])
             return
         except Unavailable:
             if time.monotonic() > end:
                 raise
-        time.sleep(PAUSE)
-        # What seemed to fail may have been done.
-        changes = differences(desired, look(admin, desired))
+        time.sleep(pause := min(pause + PAUSE, PATIENCE))
 
 
 def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: float) -> None:
@@ -184,10 +192,13 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
     began = time.monotonic()
     names = {change.topic for change in changes}
     while True:
-        lacks = [change.sentence for change in differences(desired, look(admin, desired))]
-        for name, topic in _cluster(admin, desired).topics.items():
-            if name in names:
-                lacks += unsettled(name, topic.partitions)
+        try:
+            lacks = [change.sentence for change in differences(desired, look(admin, desired))]
+            for name, topic in _cluster(admin, desired).topics.items():
+                if name in names:
+                    lacks += unsettled(name, topic.partitions)
+        except Unavailable as error:  # the brokers are busy making them
+            lacks = [str(error)]
         if not lacks:
             return
         if time.monotonic() + PAUSE > end:
@@ -217,7 +228,7 @@ def _cluster(admin: AdminClient, desired: Desired) -> Any:
         return admin.list_topics(timeout=CONTACT)
     except KafkaException as error:
         at = ", ".join(desired.bootstrap)
-        raise Failure(
+        raise Unavailable(
             "kafka", f"none of {at} answers within {CONTACT:g} s ({error.args[0].str()})"
         ) from error
 

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 PAUSE = 0.2  # seconds between two looks
 PATIENCE = 5.0  # seconds for one request
+AT_ONCE = 50  # changes in one request
 
 
 def differences(admin: AdminClient, desired: Desired) -> list[Change]:
@@ -46,8 +47,8 @@ def give(admin: AdminClient, desired: Desired, end: float) -> None:
         if not denied and not free:
             return
         try:
-            if denied:
-                grants.give(admin, denied, PATIENCE)
+            for first in range(0, len(denied), AT_ONCE):
+                grants.give(admin, denied[first : first + AT_ONCE], PATIENCE)
             if free:
                 quotas.give(desired.bootstrap, free, PATIENCE)
         except (KafkaException, OSError) as error:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -343,13 +344,19 @@ def test_ranges_that_lie_near_each_other_are_read_in_one_go() -> None:
 def test_what_is_missing_comes_in_parts_that_hold_all_of_it_once() -> None:
     holes = Ranges([(0, 3 * PART), *((10**7 + 2 * n, 10**7 + 2 * n) for n in range(2 * PAIRS))])
     part = only(answer(log=holes.pairs(), end=10**8, committed=10**8))
-    found = [ranges for _, ranges in parts(Audit((part,)))]
+    found = [Ranges(one[part.topic][part.number]) for one, _ in parts(Audit((part,)))]
     assert all(len(ranges) <= PART and len(ranges.pairs()) <= PAIRS for ranges in found)
     assert sum(map(len, found)) == len(holes)
     whole = Ranges()
     for ranges in found:
         whole |= ranges
     assert whole == holes
+
+
+def test_what_many_partitions_miss_is_brought_by_one_command() -> None:
+    one = only(answer(log=[[0, 2]], end=3, committed=3))
+    many = Audit(tuple(replace(one, number=number) for number in range(100)))
+    assert list(parts(many)) == [({one.topic: {n: [(0, 2)] for n in range(100)}}, 300)]
 
 
 # --- fab refill --dead-letters ---

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from inspect import signature
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from confluent_kafka import KafkaError, Message, TopicPartition
 
 from standfast import clients
 from standfast.collect import collector, standstill
+from standfast.collect.collector import leave_for_other_topics
 from standfast.collect.config import load
 from standfast.collect.dead_letters import DeadLetters, NotSent
 from standfast.collect.topic_ids import TopicIds
@@ -511,3 +513,19 @@ def test_the_fakes_stand_for_what_the_collector_uses(fake: type, real: type) -> 
             assert list(signature(made_up).parameters) == list(
                 signature(getattr(real, name)).parameters
             )
+
+
+def test_with_other_topics_it_stays_away_until_the_group_shares_anew(tmp_path: Path) -> None:
+    def stays_away(*topics: str, stopped: bool = False) -> bool:
+        stop, waits = Stop(), list[float]()
+        stop.asked, stop.wait = stopped, lambda seconds, *_: waits.append(seconds)  # type: ignore[method-assign]
+        config: Any = SimpleNamespace(state=tmp_path, topics=topics)
+        leave_for_other_topics(config, stop, Watchdog(), 12)
+        return waits == [12]
+
+    assert not stays_away("a")
+    assert not stays_away("a")
+    assert stays_away("a", "b", stopped=True)
+    assert stays_away("a", "b"), "the wait before was cut short"
+    assert not stays_away("b", "a")
+    assert stays_away("b")

@@ -4,12 +4,15 @@ import base64
 import socket
 import threading
 import time
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from standfast.collect import topic_ids
 from standfast.collect.topic_ids import TopicIds
 from standfast.servers import questions
+from standfast.servers.answer import CORRELATION, Answer
 from standfast.sinks.base import Unavailable
 
 # A Kafka 3.9.2's answer about a topic of two partitions and one that does not exist.
@@ -138,5 +141,11 @@ def test_an_answer_that_is_cut_short_is_none(end: int) -> None:
         topic_ids.parse(ANSWER[:end])
 
 
-def test_a_topics_name_may_be_long() -> None:
-    assert topic_ids._compact("t" * 249) == b"\xfa\x01" + b"t" * 249
+@pytest.mark.parametrize("count", [126, 127, 255, 20_000])
+def test_any_number_of_topics_is_asked_for(count: int) -> None:
+    sent = []
+    kept: Any = SimpleNamespace(kafka_answer=lambda *asked: sent.append(asked[3]) or ANSWER)
+    topic_ids.ask(kept, "a:1", ["t" * 249] * count)
+    read = Answer(CORRELATION.to_bytes(4) + sent[0][1:])
+    assert read.compact_count() == count
+    assert (read.skip(16), read.compact_text()) == (bytes(16), "t" * 249)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
+from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from confluent_kafka import KafkaError, KafkaException
 
 from standfast.errors import Failure, UserError
 from standfast.servers.grants import Grant
@@ -204,3 +206,21 @@ def test_a_cluster_that_stays_unavailable_is_given_up_at_the_deadline(
     admin: Any = None
     with pytest.raises(Failure):
         command.converge(admin, DESIRED, differences(DESIRED, {}), time.monotonic() + 0.5)
+
+
+def test_partitions_that_take_longer_than_one_request_are_waited_for(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The brokers tell of them once they are made. Until then the controller refuses more."""
+    errors = iter([KafkaError._TIMED_OUT, KafkaError.INVALID_PARTITIONS])
+
+    def create_partitions(*_: object, **__: object) -> dict[str, Future[None]]:
+        (answer := Future[None]()).set_exception(KafkaException(KafkaError(next(errors))))
+        return {"trades": answer}
+
+    few = {**WHOLE, "trades": replace(WHOLE["trades"], replicas=WHOLE["trades"].replicas[:1])}
+    looks = iter([few, WHOLE])
+    monkeypatch.setattr(command, "look", lambda admin, desired: next(looks))
+    admin: Any = SimpleNamespace(create_partitions=create_partitions)
+    command.converge(admin, DESIRED, differences(DESIRED, few), time.monotonic() + 60)
+    assert not list(looks)
