@@ -1,6 +1,12 @@
 """pyinfra's settings, read from the folder it is started in."""
 
+import gc
+import sys
+
 from pyinfra import config
+
+sys.dont_write_bytecode = False  # pyinfra would compile the roles anew for each deploy
+gc.freeze()  # what it has imported by now is no garbage: looking through it takes a tenth of a run
 
 config.REQUIRE_PYINFRA_VERSION = ">=3.10,<4"
 # The first failure stops everything: without this, -y goes on without the hosts it cannot reach.

@@ -11,19 +11,16 @@ from pyinfra import host
 
 import connect
 from roles import (
-    alert,
+    aides,
     archives,
     base,
     before,
     consumers,
     firewall,
-    guardian,
     identity,
     kafka,
-    metrics,
     monitor,
     postgresql,
-    probe,
     sets,
     topics,
     zookeeper,
@@ -64,14 +61,11 @@ if "zookeeper" in host.groups:
     zookeeper.start()
 
 if "node" in host.groups:
-    probe.start()
-    alert.start()
-    metrics.start()
+    aides.start()
 
 if "kafka" in host.groups:
     kafka.start()
     topics.start()
-    guardian.start()
     consumers.start()
 
 if connect.cluster().monitors:

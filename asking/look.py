@@ -11,6 +11,7 @@ Over 300 lines: it travels to the machine as one file.
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import hashlib
 import json
@@ -282,12 +283,19 @@ def firewall(unit: str) -> dict[str, Any]:
     }
 
 
+def synchronised() -> bool:
+    """Whether the kernel thinks its clock right within 16 s. timedatectl says the same, and starts
+    a service for it.
+    """
+    timex = (ctypes.c_long * 64)()  # adjtimex(2): the fourth is the largest error, in microseconds
+    return bool(ctypes.CDLL(None).adjtimex(timex) >= 0 and timex[3] < 16_000_000)
+
+
 def look(asked: Mapping[str, Any]) -> dict[str, Any]:
     """All that is asked. Raises OSError, ValueError."""
     shown = units(asked["units"], asked["properties"])
     running = processes(shown)
     bounds = re.search(r"^CapBnd:\s*(\S+)", text("/proc/1/status"), re.M)
-    clock = pairs(said("timedatectl", "show"))
     container = said("systemd-detect-virt", "--container")
     return {
         "container": "" if container == "none" else container,
@@ -307,7 +315,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "sysctl": sysctls(asked["sysctl"]),
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),
         "myid": text("/var/lib/zookeeper/data/myid").strip(),
-        "synchronised": clock.get("NTPSynchronized") == "yes",
+        "synchronised": synchronised(),
         "can_synchronise": not container or container == "none",
         "monotonic": time.monotonic(),
         "journal": journal(),

@@ -22,7 +22,7 @@ from connect.inventory import die
 
 if TYPE_CHECKING:
     from fabric import Connection, Result
-    from paramiko import Channel, SSHClient
+    from paramiko import Channel, SSHClient, Transport
     from pyinfra.api.host import Host
 
 CONNECT_SECONDS = 3
@@ -33,6 +33,9 @@ T = TypeVar("T")
 # SSH's settings, by what they are made of: read once, though all machines are asked at once.
 _files: dict[object, sshsettings.Files] = {}
 _reading = threading.Lock()
+lent: dict[
+    str, Transport
+] = {}  # pyinfra's connections, by machine: a deploy's lock needs no others
 
 
 def ssh_files(cluster: Cluster) -> sshsettings.Files:
@@ -65,7 +68,7 @@ def ready(cluster: Cluster, host: Host) -> None:
 
     client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
     if transport := client.get_transport():
-        _at_once(transport.sock)
+        _at_once(transport.sock, 5 * CONNECT_SECONDS)  # it has the lock, and is not made anew
     _, output, errors = client.exec_command("sudo -n true", timeout=10 * CONNECT_SECONDS)
     if output.channel.recv_exit_status():
         said = errors.read().decode(errors="replace").strip()
@@ -81,14 +84,14 @@ def sudo_refused(cluster: Cluster, said: str) -> str:
     return f"{user} may not use sudo without a password; as root there: {line}"
 
 
-def _at_once(sock: Any) -> None:
+def _at_once(sock: Any, seconds: int = CONNECT_SECONDS) -> None:
     """Send each command at once: paramiko leaves Nagle's algorithm on, 45 ms a command in place of
     3. A jump host's pipe has no such thing.
     """
     if hasattr(sock, "setsockopt"):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # What a dead machine leaves unanswered fails, in place of waiting for minutes.
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000 * CONNECT_SECONDS)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000 * seconds)
 
 
 def _made(cluster: Cluster, name: str) -> Connection:
@@ -216,7 +219,8 @@ def session(cluster: Cluster, name: str) -> Channel:
     import paramiko
 
     try:
-        channel: Channel = _connected(cluster, name).transport.open_session(timeout=CONNECT_SECONDS)
+        transport = lent.get(name) or _connected(cluster, name).transport
+        channel: Channel = transport.open_session(timeout=CONNECT_SECONDS)
     except (OSError, EOFError, paramiko.SSHException) as error:
         raise OSError(f"{name}: cannot be asked over SSH: {error}") from error
     return channel

@@ -122,5 +122,5 @@ def stored_times(
 
 def archived(cluster: Cluster) -> bool:
     """Whether no machine makes a class-data archive: that takes time from what is measured."""
-    look = "systemctl list-units --no-legend --state=activating '*-classes.service'"
+    look = "systemctl list-units --no-legend --state=activating,active '*-classes.service'"
     return not any(connect.each(cluster.nodes, lambda n: connect.run(cluster, n, look)).values())

@@ -2,15 +2,10 @@
 of its groups.
 """
 
-import sys as _sys
-
 import connect as _connect
-from tasks import lock as _lock
 from tasks.plan import try_clients as _tryclients
 
 _cluster = _connect.begin("pyinfra on")
-if "deploy.py" in _sys.argv and "--dry" not in _sys.argv:
-    _lock.beside("a deploy")  # which takes a second, while pyinfra connects
 _tryclients.check(_cluster)
 _files = _connect.ssh_files(_cluster)
 _ssh = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import cache, wraps
 from typing import ParamSpec, TypeVar
 
@@ -65,6 +65,13 @@ def until(condition: str, seconds: int, sentence: str) -> str:
     """The shell command that waits until `condition` holds, or ends with the sentence."""
     loop = f"timeout {seconds} sh -c 'until {condition}; do sleep 0.2; done'"
     return f"{loop} || {{ echo 'standfast: {sentence}' >&2; exit 1; }}"
+
+
+def ready(sets: Iterable[FileSet]) -> dict[str, str]:
+    """By service, the shell command that waits until systemd has started it."""
+    late = "{0} was not ready within 60 s: journalctl -u {0}"
+    active = "systemctl is-active --quiet"
+    return {s.service: until(f"{active} {s.unit}", 60, late.format(s.unit)) for s in sets}
 
 
 def machine() -> Machine:

@@ -5,11 +5,15 @@ These two are judged over the whole cluster, by the first of its hosts for all o
 
 from __future__ import annotations
 
+import builtins
 import json
 import os
+import select
 import sys
 import threading
-from functools import cache
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
 
 from pyinfra import host, inventory, logger
 from pyinfra.api.exceptions import DeployError
@@ -21,7 +25,7 @@ from cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
 from cluster.plan import last_stand, occupied
 from cluster.plan.refused import refusals
 from cluster.plan.steps import Step, steps
-from connect import cluster, moving
+from connect import cluster, moving, ssh
 from connect.inventory import SECURING
 from roles import identity
 from roles.sets.facts import read
@@ -33,19 +37,34 @@ _asking = threading.Lock()
 
 def lock_others_out() -> None:
     """Let nobody else deploy or roll until this deploy ends; before anything is looked at. A dry
-    one changes nothing, and needs no lock.
+    one changes nothing, and needs no lock; nor does one that the lock's holder started.
     """
-    if "--dry" not in sys.argv:
+    if "--dry" not in sys.argv and lock.HELD not in os.environ:
         with _asking:
             _lock()
 
 
 @cache
 def _lock() -> None:
+    for one in inventory.get_active_hosts():
+        ssh.lent[one.name] = one.connector.client.get_transport()  # type: ignore[attr-defined]
     try:
-        lock.hold_beside("a deploy")
+        lock.Lock(cluster(), cluster().present, "a deploy", _lost).__enter__()  # until the end
     except lock.Held as error:
         raise DeployError(f"not now: {error}") from None
+    builtins.input = partial(_answered, input)
+
+
+def _lost() -> None:
+    logger.error(f"standfast: it stood still for {lock.SILENCE} s, and lost its lock: deploy again")
+    os._exit(1)  # what it saw of the hosts may be true no more
+
+
+def _answered(read: Callable[[], str], prompt: object = "") -> str:
+    """As input(), which pyinfra asks its user with: that would stop the lock's signs of life."""
+    print(prompt, end="", flush=True)
+    select.select([sys.stdin], [], [])  # gevent's
+    return read()
 
 
 def refuse() -> None:
@@ -55,8 +74,9 @@ def refuse() -> None:
     if not _is_first():
         read(host)  # each at itself, at the same time: the first waits for all of them
         return
-    machines = _machines()
-    topics = json.loads(differences(inventory.get_group("kafka")[0]) or "[]")
+    with ThreadPoolExecutor(1) as beside:
+        asked = beside.submit(differences, inventory.get_group("kafka")[0])
+        machines, topics = _machines(), json.loads(asked.result() or "[]")
     sets = _sets(machines)
     found = [
         *last_stand.refusals(cluster(), _snapshot(machines)),

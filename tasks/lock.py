@@ -5,8 +5,6 @@ No service of the cluster holds it: a roll may be what cures them. The session i
 seconds that its holder still lives; a machine that hears nothing gives the lock free by itself, so
 the death of the controller, or of its network, leaves no lock behind. Each machine's system log
 says who held it, what for, and with which revision.
-
-`python -m tasks.lock "a deploy"` holds it for another process, until its standard input ends.
 """
 
 from __future__ import annotations
@@ -16,10 +14,9 @@ import os
 import platform
 import shlex
 import subprocess
-import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from typing import TYPE_CHECKING
@@ -94,39 +91,20 @@ def announce(cluster: Cluster, doing: str) -> None:
     connect.each(cluster.present, lambda name: connect.run(cluster, name, command, ANSWER))
 
 
-@cache
-def beside(doing: str) -> subprocess.Popen[str] | None:
-    """Begin to take the lock from a process of its own: pyinfra's gives no sign of life while it
-    asks its user. It holds it for as long as this process lives. None: whoever started this one has
-    the lock.
-    """
-    if HELD in os.environ:
-        return None
-    return subprocess.Popen(
-        [sys.executable, "-m", "tasks.lock", doing],
-        cwd=connect.ROOT,
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        text=True,
-        start_new_session=True,  # a Ctrl-C ends the deploy first
-    )
-
-
-def hold_beside(doing: str) -> None:
-    """Wait until that process has the lock. Raises Held."""
-    if holder := beside(doing):
-        assert holder.stdout
-        said = holder.stdout.readline().strip()
-        if said != LOCKED:
-            raise Held(said or f"the lock's process ended with {holder.wait()}")
-
-
 class Lock:
     """The lock on every machine that answers. Raises Held where somebody else has it. `doing` is
-    what it is held for: "a roll".
+    what it is held for: "a roll". `lost` is called where this process stood still for so long that
+    the machines gave it free: for a holder that does not `keep` it before each step.
     """
 
-    def __init__(self, cluster: Cluster, machines: Iterable[str], doing: str = "a change") -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        machines: Iterable[str],
+        doing: str = "a change",
+        lost: Callable[[], object] = lambda: None,
+    ) -> None:
+        self._lost = lost
         self._cluster, self._machines, self._doing = cluster, list(machines), doing
         self._channels: dict[str, Channel] = {}
         self._end = threading.Event()
@@ -168,7 +146,11 @@ class Lock:
             self._channels[name] = _lock(self._cluster, name, self._doing)
 
     def _beat(self) -> None:
+        last = time.time()  # which goes on while a laptop sleeps
         while not self._end.wait(BEAT):
+            if time.time() - last >= SILENCE:
+                self._lost()
+            last = time.time()
             for channel in list(self._channels.values()):
                 try:
                     channel.sendall(b"\n")
@@ -198,26 +180,3 @@ def _lock(cluster: Cluster, name: str, doing: str) -> Channel:
         return channel
     channel.close()
     raise Held(f"{holder or 'somebody'} is at work, says {name}")
-
-
-def main(argv: Sequence[str]) -> int:
-    """Hold the lock for `argv[0]`, and say "locked", or who has it. Returns the exit code."""
-    try:
-        cluster = connect.cluster()  # in the network of who started it
-        with Lock(cluster, cluster.present, argv[0]):
-            _tell(LOCKED)
-            sys.stdin.read()
-    except Held as error:
-        _tell(str(error))
-        return 1
-    return 0
-
-
-def _tell(line: str) -> None:
-    # Who waits for it may have ended meanwhile: pyinfra does where it cannot connect.
-    with suppress(BrokenPipeError):
-        os.write(1, f"{line}\n".encode())
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

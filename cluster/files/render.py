@@ -164,8 +164,8 @@ class _Renderer:
         **values: object,
     ) -> FileSet:
         files = {name: self.text(service, f"{service}/{name}", **values) for name in names}
-        unit = next((name for name in names if name.endswith(".service")), None)
-        return FileSet(service, unit, user, files, links or _unit_link(unit))
+        units = [name for name in names if name.endswith(".service")]
+        return FileSet(service, next(iter(units), None), user, files, links or _unit_link(*units))
 
     def base(self, machine: Host | Witness) -> FileSet:
         links = {
@@ -196,7 +196,7 @@ class _Renderer:
     def zookeeper(self, machine: Host | Witness) -> FileSet:
         return self.set_of(
             "zookeeper", "zookeeper", "zookeeper.properties", "logback.xml", "zookeeper.service",
-            *self.agent, agent=agent.configuration("zookeeper"),
+            "zookeeper-classes.service", *self.agent, agent=agent.configuration("zookeeper"),
             machine=machine, settings=settings.zookeeper_settings(self.cluster, machine),
             others=",".join(self._zookeepers(machine, own=False)),
         )  # fmt: skip
@@ -208,7 +208,6 @@ class _Renderer:
             "kafka", "kafka",
             "server.properties", "log4j.properties", "kafka.service", "kafka-classes.service",
             *self.agent, agent=agent.configuration("kafka"),
-            links=_unit_link("kafka.service") | _unit_link("kafka-classes.service"),
             machine=machine, settings=rows, flush=_flushes(rows),
             zookeepers=",".join(self._zookeepers(machine)),
         )  # fmt: skip
@@ -237,7 +236,7 @@ class _Renderer:
         brokers = [h for h in cluster.hosts.values() if h.name != machine.name]
         rows = settings.broker_settings(cluster, next(iter(cluster.hosts.values())))
         return self.set_of(
-            "probe", "root", "probe.toml", "standfast-probe.service",
+            "probe", "standfast-probe", "probe.toml", "standfast-probe.service",
             machine=machine,
             # Its own restarts it does not see: it counts from its first look.
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
@@ -345,5 +344,5 @@ def _min_isr(rows: Iterable[settings.Setting]) -> str:
     return next(row.value for row in rows if row.name == "min.insync.replicas")
 
 
-def _unit_link(unit: str | None) -> dict[str, str]:
-    return {unit: f"{layout.UNITS}/{unit}"} if unit else {}
+def _unit_link(*units: str) -> dict[str, str]:
+    return {unit: f"{layout.UNITS}/{unit}" for unit in units}

@@ -16,8 +16,7 @@ from cluster.health.finding import Finding
 from cluster.observed.seen import FileSeen, MachineSeen, SetSeen, texts
 
 DEPLOY = "make deploy"
-CLASSES = "kafka-classes.service"
-WIDER = {"standfast-probe.service": 2.5}  # the unit says what it needs more than others, and why
+EXPOSURE = 2.0  # how much a unit may be able to do, as `systemd-analyze security` rates it: 0 to 10
 
 
 # --- services ---
@@ -131,33 +130,28 @@ def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     return found
 
 
-def class_data(state: str, there: bool) -> list[Finding]:
-    """A broker's class-data archive is `there` and fits, or is being made. `state` is that of the
+def class_data(server: str, state: str, there: bool) -> list[Finding]:
+    """A server's class-data archive is `there` and fits, or is being made. `state` is that of the
     unit which asks Java after each start, and makes another where it does not fit.
     """
-    if state == "activating" or (there and state != "failed"):
+    if state in ("activating", "active") or (there and state != "failed"):
         return []
     found = "none that fits: a start takes twice the CPU"
-    where = f"journalctl -u {CLASSES}; systemctl restart {CLASSES}"
-    return [Finding("kafka.service", "a class-data archive", found, where)]
-
-
-def most_exposed(unit: str) -> float:
-    """How much a unit may be able to do, as `systemd-analyze security` rates it, 0 to 10."""
-    return WIDER.get(unit, 2.0)
+    where = f"journalctl -u {server}-classes; systemctl restart {server}-classes"
+    return [Finding(f"{server}.service", "a class-data archive", found, where)]
 
 
 def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
-    """No service can do more than it needs; `rated` as above, by unit."""
+    """No service can do more than it needs; `rated` as EXPOSURE, by unit."""
     return [
         Finding(
             unit,
-            f"{most_exposed(unit):.1f} at most",
+            f"{EXPOSURE:.1f} at most",
             f"{rated[unit]:.1f}" if unit in rated else "not rated",
             f"systemd-analyze security {unit}; systemctl cat {unit}: is there a drop-in?",
         )
         for unit in units
-        if not rated.get(unit, 10.0) <= most_exposed(unit)
+        if not rated.get(unit, 10.0) <= EXPOSURE
     ]
 
 
@@ -180,7 +174,8 @@ def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
         ]
         if here.current and here.current != here.staged:
             digests = {n: f.digest for n, f in here.files.get(here.current, {}).items()}
-            if fingerprint(wanted.user, digests) != here.current:
+            # An older probe runs as root until its roll.
+            if here.current not in (fingerprint(user, digests) for user in (wanted.user, "root")):
                 where = f"{DEPLOY}, then restart what runs on it"
                 found.append(
                     Finding(

@@ -96,7 +96,7 @@ def _changes(
     old, new = texts(here, step.runs), texts(here, step.fingerprint)
     reasons = _reasons(cluster, host, wanted.service)
     found: list[Change] = []
-    for name in sorted(old.keys() | new.keys()):
+    for name in sorted(old.keys() | new.keys(), key=lambda n: ("-classes" in n, n)):
         if name in wanted.secrets and name in old:
             found += [Change(f"{name}: {SECRET}", file=name)] if old[name] != new[name] else []
         elif name in KINDS and name in old and name in new:

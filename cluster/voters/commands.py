@@ -31,6 +31,7 @@ def retire(units: Mapping[str, str]) -> str:
     stop = "{{ systemctl stop {0} && systemctl disable --quiet {0}; }}"
     return sh(
         *(_known(unit, stop.format(unit)) for unit in units.values()),
+        *(f"find /etc/systemd -lname '{SETS}/{service}/*' -delete" for service in units),
         *(f"rm -rf {SETS}/{service} {IDENTITIES}/{service}" for service in units),
         f"rm -f {SNAPSHOTS}/myid",
         "sync",

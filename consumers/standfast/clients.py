@@ -15,7 +15,7 @@ import pwd
 import sys
 import time
 from contextlib import suppress
-from importlib.resources import files
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -84,7 +84,7 @@ def parse_properties(text: str, place: str) -> dict[str, str]:
 def default_settings(kind: str) -> dict[str, str]:
     """The settings shipped with this package; `kind` is "producer" or "consumer"."""
     name = f"settings/{kind}.properties"
-    return parse_properties((files("standfast") / name).read_text(encoding="utf-8"), name)
+    return parse_properties((Path(__file__).parent / name).read_text(encoding="utf-8"), name)
 
 
 def refuse_risky(settings: Mapping[str, str], accepted: str | None) -> None:
@@ -109,9 +109,10 @@ def identity(server: str = "") -> Path | None:
     if IDENTITY in os.environ:
         return Path(os.environ[IDENTITY]) if os.environ[IDENTITY] else None
     try:
-        own = IDENTITIES / pwd.getpwuid(os.geteuid()).pw_name
+        user = pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:  # a user without a name
         return None
+    own = IDENTITIES / ("root" if user == "standfast-probe" else user)  # it asks as the operator
     return own if own.is_dir() else None
 
 
@@ -241,18 +242,23 @@ def _context(folder: Path, anybody: bool) -> ssl.SSLContext:
     `anybody`: it may be any.
     The files are read each time: they may have been renewed. Raises UserError.
     """
+    try:
+        return _context_of(folder, anybody, *((folder / of).read_bytes() for of in (SERVERS, OWN)))
+    except OSError as error:
+        what = f"holds no identity that can be used ({OWN}, {SERVERS}): {error.strerror or error}"
+        raise UserError(str(folder), what) from error
+
+
+@lru_cache(4)  # making one takes longer than a handshake
+def _context_of(folder: Path, anybody: bool, *_contents: bytes) -> ssl.SSLContext:
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # a company's authority is no root
     if anybody:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    try:
-        context.load_verify_locations(folder / SERVERS)
-        context.load_cert_chain(folder / OWN)
-    except OSError as error:
-        what = f"holds no identity that can be used ({OWN}, {SERVERS}): {error.strerror or error}"
-        raise UserError(str(folder), what) from error
+    context.load_verify_locations(folder / SERVERS)
+    context.load_cert_chain(folder / OWN)
     return context
 
 

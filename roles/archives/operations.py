@@ -12,6 +12,8 @@ from cluster.files.render import Artifact
 from dist.archive import sha256
 from roles.archives.facts import Unpacked
 
+UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # two fifths of the hosts' Python
+
 
 @operation()
 def unpack(wanted: Mapping[Artifact, Path]) -> Iterator[str | FileUploadCommand]:
@@ -45,7 +47,7 @@ def commands(artifact: Artifact, upload: str, checksum: str) -> list[str]:
         f"tar -C {new} -xf {upload} --strip-components={artifact.strip} --no-same-owner",
         f"if [ -d {new}/lib ] && [ ! -e {new}/libs ]; then ln -s lib {new}/libs; fi",
         # Python's own libraries are compiled once, here: a service cannot write beside them.
-        f"if [ -x {new}/bin/standfast ]; then python3 -m compileall -q {new}/lib; fi",
+        f"if [ -x {new}/bin/standfast ]; then python3 -m compileall -qx '{UNUSED}' {new}/lib; fi",
         f"touch {new}/.whole",
         "sync",
         f"mv {new} {artifact.path}",

@@ -20,6 +20,7 @@ def install() -> None:
     names = ["postgresql"] if "database" in host.groups else []
     if "node" in host.groups:
         names += [RELEASES[kind().release].java, "prometheus-node-exporter"]
+        names += ["dbus|dbus-broker"]  # by which the probe asks systemd
     if "monitor" in host.groups:
         names += ["prometheus", "prometheus-alertmanager"]
     if host.name in cluster().managed:
@@ -38,7 +39,7 @@ def configure() -> None:
     base = roles.rendered()["base"]
     stage(name="Stage the base's files", sets=[base])
     commands = ["systemd-sysusers", *(_kernel() if "node" in host.groups else [])]
-    activate(name="Users, kernel settings, clock", wanted=base, then=" && ".join(commands))
+    activate(name="Users, kernel settings, clock", sets=[base], then=" && ".join(commands))
 
 
 def _kernel() -> list[str]:

@@ -22,10 +22,5 @@ def start() -> None:
                 wanted=roles.rendered()[name],
                 tool=f"{roles.artifacts().host.path}/bin/standfast",
             )
-        unit = f"consumer-{name}"
-        sentence = f"{unit} was not ready within 60 s: journalctl -u {unit}"
-        activate(
-            name=f"Start {name}",
-            wanted=roles.rendered()[name],
-            wait=roles.until(f"systemctl is-active --quiet {unit}", 60, sentence),
-        )
+    sets = [roles.rendered()[name] for name in cluster().consumers]
+    activate(name="Start the consumers", sets=sets, waits=roles.ready(sets))

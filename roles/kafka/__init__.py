@@ -1,4 +1,4 @@
-"""Kafka: one broker on each host."""
+"""Kafka: one broker on each host, and its guardian for when it is the only one that lives."""
 
 from __future__ import annotations
 
@@ -35,6 +35,8 @@ def start() -> None:
     every = "" if cluster().without else " --all-brokers"
     activate(
         name="Start Kafka, and wait until every broker is registered",
-        wanted=roles.rendered()["kafka"],
-        wait=roles.artifacts().host.path + WAIT + every,
+        sets=[roles.rendered()["kafka"]],
+        waits={"kafka": roles.artifacts().host.path + WAIT + every},
     )
+    guardian = [roles.rendered()["guardian"]]
+    activate(name="Start the guardian", sets=guardian, waits=roles.ready(guardian))

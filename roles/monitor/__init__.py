@@ -37,13 +37,10 @@ def start() -> None:
     server.shell(name="The cluster comes first", commands=[])
     if "monitor" not in host.groups:
         return
-    ports = Monitor.ports
-    for name, wanted in roles.rendered().items():
-        if not wanted.unit:
-            continue
-        wait = None
-        if name in ports:
-            holds = f"ss -Hltnp sport :{ports[name]} | grep -q pid=$({MAIN} {wanted.unit}),"
-            late = f"{name} did not listen within {SECONDS} s: journalctl -u {wanted.unit}"
-            wait = roles.until(holds, SECONDS, late)
-        activate(name=f"Start the monitor's {name}", wanted=wanted, wait=wait, rolled=False)
+    sets, waits = roles.rendered(), {}
+    for name, port in Monitor.ports.items():
+        holds = f"ss -Hltnp sport :{port} | grep -q pid=$({MAIN} {sets[name].unit}),"
+        late = f"{name} did not listen within {SECONDS} s: journalctl -u {sets[name].unit}"
+        waits[name] = roles.until(holds, SECONDS, late)
+    services = [one for one in sets.values() if one.unit]
+    activate(name="Start the monitor's services", sets=services, waits=waits, rolled=False)

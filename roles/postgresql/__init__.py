@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from psycopg.sql import SQL, Identifier
 from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import postgres, server
@@ -19,6 +18,8 @@ from roles.postgresql.operations import serve
 
 @deploy("PostgreSQL")
 def configure() -> None:
+    from psycopg.sql import SQL, Identifier  # a tenth of a second, which most deploys can spare
+
     address = roles.machine().address
     sinks = [
         s for s in cluster().sinks.values() if isinstance(s, PostgresqlSink) and s.host == address

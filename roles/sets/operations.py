@@ -6,7 +6,7 @@ import base64
 import io
 import shlex
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
 from pyinfra import host
 from pyinfra.api import StringCommand, operation
@@ -19,6 +19,7 @@ from cluster.roll.due import is_staged
 from roles.sets.facts import read
 
 Commands = Iterator[str | StringCommand]
+RELOAD = "systemctl daemon-reload"
 
 
 @operation()
@@ -83,15 +84,36 @@ def archive(sets: list[FileSet]) -> bytes:
 
 @operation()
 def activate(
-    wanted: FileSet, wait: str | None = None, then: str | None = None, rolled: bool = True
+    sets: Sequence[FileSet],
+    waits: Mapping[str, str] | None = None,
+    then: str | None = None,
+    rolled: bool = True,
 ) -> Commands:
-    """Bring a service up: on its staged set the first time, on the set it had where it merely
-    stopped. `bring_up` says how.
+    """Bring services up, all at once: on its staged set the first time, on the set it had where one
+    merely stopped. `bring_up` says how; `waits` are by service.
     """
-    commands = bring_up(wanted, read(host), wait, then, rolled)
-    if not commands:
-        host.noop(f"{wanted.service} is up, or left to the roll")
-    yield from commands
+    each = [bring_up(s, read(host), (waits or {}).get(s.service), then, rolled) for s in sets]
+    if any(each):
+        yield together(each)
+    else:
+        host.noop("each is up, or left to the roll")
+
+
+def together(each: Sequence[list[str]]) -> str:
+    """The commands for several services as one. systemd reads its units once, which takes a third
+    of a second. Then each is started and waited for by itself; it fails where one of them does.
+    """
+
+    def line(commands: Sequence[str]) -> str:
+        return " && ".join(f"{{ {command}; }}" for command in commands) or "true"
+
+    before, starts = [], "jobs= code=0; "
+    for commands in filter(None, each):
+        at = commands.index(RELOAD) if RELOAD in commands else len(commands)
+        before += commands[:at]
+        starts += f'({line(commands[at + 1 :])}) & jobs="$jobs $!"; '
+    before += [RELOAD] if any(RELOAD in commands for commands in each) else []
+    return line([*before, f"{starts}for job in $jobs; do wait $job || code=1; done; exit $code"])
 
 
 def bring_up(
@@ -136,7 +158,7 @@ def bring_up(
     if wanted.unit:
         commands.append(f"systemctl enable --quiet --no-reload {wanted.unit}")
     if links:
-        commands.append("systemctl daemon-reload")
+        commands.append(RELOAD)
     if then:
         commands.append(then)
     if wanted.unit and (first or not (active or left)):

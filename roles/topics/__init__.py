@@ -20,4 +20,4 @@ def start() -> None:
         tool = f"{roles.artifacts().host.path}/bin/standfast"
         apply(name="Create and alter the topics", tool=tool, wanted=wanted)
     # Last: until then a deploy that was interrupted sets the passwords again.
-    activate(name="Put the topics' list in place", wanted=wanted)
+    activate(name="Put the topics' list in place", sets=[wanted])

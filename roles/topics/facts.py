@@ -13,10 +13,10 @@ class TopicDifferences(FactBase[str | None]):
     list; None where it could not ask (a cluster not begun).
     """
 
-    def command(self, tool: str, topics: str) -> str:
-        # The list travels with the question: it is judged before it is staged.
-        check = f"{tool} topics /dev/stdin --check 2>/dev/null <<'END-OF-TOPICS' || true"
-        return f"if [ -x {tool} ]; then {check}\n{topics}\nEND-OF-TOPICS\nfi"
+    def command(self, tool: str) -> str:
+        # The list comes on standard input: it is judged before it is staged, and a command has no
+        # room for a hundred topics.
+        return f"{tool} topics /dev/stdin --check 2>/dev/null; cat >/dev/null"
 
     def process(self, output: list[str]) -> str | None:
         return "".join(output).strip() or None
@@ -26,4 +26,4 @@ def differences(of: Host) -> str | None:
     """How the topics differed when the deploy began, as JSON; None where the host could not say."""
     tool = f"{roles.artifacts().host.link}/bin/standfast"
     listed = roles.rendered(of.name)["topics"].files["topics.toml"]
-    return roles.once(of, TopicDifferences, tool=tool, topics=listed)
+    return roles.once(of, TopicDifferences, tool=tool, _stdin=listed)

@@ -38,6 +38,6 @@ def configure() -> None:
 def start() -> None:
     activate(
         name="Start ZooKeeper, and wait until it serves",
-        wanted=roles.rendered()["zookeeper"],
-        wait=roles.artifacts().host.path + WAIT,
+        sets=[roles.rendered()["zookeeper"]],
+        waits={"zookeeper": roles.artifacts().host.path + WAIT},
     )

@@ -151,7 +151,7 @@ def whole(
         # A lab shares this machine's clock. So a probe's kernel does not say how good it is.
         found.brings("clock")
         hidden = ("TemporaryFileSystem=/run/systemd", "BindPaths=/run/systemd/notify")
-        asks = "BindPaths=/run/systemd/private /run/systemd/system"
+        asks = "BindPaths=/run/systemd/system"
         it.run("witness1", probe_with(*hidden, asks, "SystemCallFilter=~adjtimex clock_adjtime"))
         try:
             yield found

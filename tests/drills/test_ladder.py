@@ -136,6 +136,7 @@ def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:
     assert done.code == 0, done.text
     story = ("min ISR lowered for", "begins a deploy", "the machine has booted", "mended-kafka")
     assert re.search(".*".join(story), done.text, re.S), done.text
+    assert "no answer from the broker" in done.text, "what the probes saw"
 
 
 def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figure) -> None:

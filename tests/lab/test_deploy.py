@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,10 +20,10 @@ from drills.wait import LONG
 from lab import network
 from lab.machine import Lab
 from roles.archives.operations import commands
-from tests.lab.conftest import Figure, everywhere, inventory_with, processes
+from tests.lab import limits
+from tests.lab.conftest import Figure, inventory_with, processes
 
 OTHER_THREADS = {"num.io.threads": "9"}
-ROUND_TRIPS = 10  # commands on one machine, in a deploy that changes nothing
 
 pytestmark = pytest.mark.usefixtures("deployed")
 
@@ -85,7 +84,8 @@ def test_a_hardened_host_is_deployed_onto_as_the_others_are(cluster: Cluster, la
 def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Path) -> None:
     before, was = processes(cluster), links(cluster)
     try:
-        done = deploy(changed)
+        with limits.within(cluster, limits.ONE_CHANGE):
+            done = deploy(changed)
         assert done.code == 0, done.last_words
         assert_one_message(
             done,
@@ -233,15 +233,10 @@ def test_a_second_deploy_changes_nothing_and_restarts_nothing(
 ) -> None:
     """Not after the repair above either."""
     before, staged = processes(cluster), links(cluster)
-    began = time.time()
-    done = deploy(cluster.path)
+    with limits.within(cluster, limits.NO_CHANGE):
+        done = deploy(cluster.path)
     assert done.code == 0, done.last_words
     assert done.changes == 0, done.text
-    span = f"--since @{began:.3f} --until @{time.time():.3f}"
-    count = f"sh -c 'journalctl --sync; journalctl -q -o cat -t sudo {span} | grep -c COMMAND=/'"
-    trips = everywhere(cluster.nodes, lambda host: int(connect.run(cluster, host, count)))
-    print(f"commands by machine: {trips}")
-    assert max(trips.values()) <= ROUND_TRIPS
     assert "stale" not in done.text, done.text
     assert processes(cluster) == before
     assert links(cluster) == staged

@@ -17,7 +17,9 @@ from itertools import zip_longest
 import pytest
 
 import connect
+from cluster.files.layout import PROBE
 from cluster.model import Cluster
+from cluster.roll.commands import tool
 from drills import hosts
 from drills.faults.processes import broken
 from drills.ground import DROPIN
@@ -27,6 +29,7 @@ from drills.stream import Stream
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfast.feed.ledger import read_ledger
 from tests.lab.conftest import Figure, everywhere
+from tests.lab.limits import starts_cheaper
 
 # Seconds. The targets for a pause of acknowledgements, and of a sink at its collector's death; a
 # hung process is restarted within the last two. A figure is held against them, and never asserted:
@@ -49,7 +52,7 @@ def stream(
         running.start()
         with suppress(Overdue):  # on a busy machine it waits for its turn: then as it is
             wait_until(
-                lambda: hosts.archived(cluster), 60, "the brokers' class-data archives", every=1
+                lambda: hosts.archived(cluster), 60, "the servers' class-data archives", every=1
             )
         running.healthy()
         yield running
@@ -126,7 +129,8 @@ def test_a_brokers_kill_9_is_over_before_its_session_ends(
         was = stream.seen.brokers().controller
         any_host = sorted(cluster.hosts, key=lambda host: host != was)[place]
         expected = f"deregistered broker {cluster.hosts[any_host].broker_id}"
-        fault = kill(stream, {any_host: "kafka.service"})
+        with starts_cheaper(cluster, any_host, "kafka"):
+            fault = kill(stream, {any_host: "kafka.service"})
         said = hosts.journal(cluster, any_host, "kafka", fault.at)
         if expected in said:
             break
@@ -151,7 +155,10 @@ def test_a_zookeepers_kill_9_ends_no_brokers_session(
 
     for _ in range(3):  # a machine that stands still for a session's time ends it as well
         before = wait_until(registered, SLOW, "every broker to be registered")
-        fault = kill(stream, dict.fromkeys(voters, "zookeeper.service"))
+        with starts_cheaper(cluster, voters[-1], "zookeeper"):
+            fault = kill(stream, dict.fromkeys(voters, "zookeeper.service"))
+            serves = tool(f"standfast wait {PROBE} zookeeper --deadline {SLOW}")
+            connect.run(cluster, voters[-1], serves, 2 * SLOW)
         after = wait_until(registered, SLOW, "every broker to be registered")
         if after == before:
             break

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import connect
-from cluster.files.layout import KAFKA
+from cluster.files.layout import KAFKA, ZOOKEEPER
 from cluster.health import services as health
 from cluster.roll.commands import sh
 from tests.verify import machines
@@ -45,13 +45,17 @@ def test_no_service_can_do_more_than_it_needs(looks: Looks, managed: str) -> Non
     hold(health.exposed([s.unit for s in looks.sets(managed) if s.unit], rated))
 
 
-def test_a_broker_has_its_class_data_archive(broker: str) -> None:
+def test_each_server_has_its_class_data_archive(node: str) -> None:
     """class-data archive for a fast start"""
-    cluster = connect.cluster()
-    size = f"wc -c < {KAFKA}/classes.jsa || echo 0"
-    command = sh(f"systemctl show --value -p ActiveState {health.CLASSES}", size)
-    try:
-        state, size = machines.run(cluster, cluster.hosts[broker], command).split()
-    except (OSError, ValueError) as error:
-        unasked(broker, error)
-    hold(health.class_data(state, size != "0"))
+    cluster, found = connect.cluster(), []
+    for server, home in ("zookeeper", ZOOKEEPER), ("kafka", KAFKA):
+        if server not in cluster.units(node):
+            continue
+        size = f"wc -c < {home}/classes.jsa || echo 0"
+        command = sh(f"systemctl show --value -p ActiveState {server}-classes.service", size)
+        try:
+            state, size = machines.run(cluster, cluster.nodes[node], command).split()
+        except (OSError, ValueError) as error:
+            unasked(node, error)
+        found += health.class_data(server, state, size != "0")
+    hold(found)

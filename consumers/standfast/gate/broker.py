@@ -9,6 +9,7 @@ Over 300 lines: it is one start, read from top to bottom.
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
@@ -20,7 +21,7 @@ from standfast import clients
 from standfast.gate import held, whose
 from standfast.gate.decide import Others, Step, step
 from standfast.on_disk.copies import Data, Fault
-from standfast.servers import questions, registered
+from standfast.servers import deregister, questions, registered
 from standfast.supervision import Sparing, alarm, say, some
 
 if TYPE_CHECKING:
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
     from kazoo.client import KazooClient
 
+ADDRESS = "STANDFAST_BROKER"  # its own "host:port"; no option, which an older gate would refuse
 GATES = "/standfast/gates"  # a node for each gate that waits: its damaged partitions
 PATIENCE = 5.0  # seconds for one answer of ZooKeeper's: a busy machine's may take three
 HEARD = 2.0  # and for another broker's, which is asked again and again
@@ -78,6 +80,8 @@ def run(args: argparse.Namespace) -> int:
         faults = _faults(data, args.broker_id, seen, everything)
         # The deadline begins here: what was read may be large.
         why = _cleared(client, args.broker_id, args.deadline, ask, seen, faults)
+        if ADDRESS in os.environ and args.broker_id in seen.brokers and not (why or faults):
+            _make_room(client, args.broker_id, os.environ[ADDRESS])
     except OSError as error:  # a folder that cannot be read
         why = f"{error.filename or args.data}: {error.strerror}"
     finally:
@@ -235,6 +239,21 @@ def _cut(
     if not done:
         say(f"gate: {name}: somebody changed it first, or is back: looks again", 4)
     return done
+
+
+def _make_room(client: KazooClient, me: int, address: str) -> None:
+    """Take away the registration from before the machine died. An ensemble that stood still gives
+    each old session its whole time again, and a broker that meets its own ends with NodeExists.
+
+    Only while the machine of each registered broker is up, and no broker listens yet: a controller
+    would take this whole copy out of the in-sync sets first, and might keep a dead one.
+    """
+    try:
+        brokers = map(_address, _nodes(client, "/brokers/ids").values())
+        if not any(map(deregister.may_live, brokers)):
+            say(f"gate: {deregister.remove(client, me, address, time.time())[1]}")
+    except registered.errors() as error:
+        say(f"gate: broker {me} stays registered until its session ends: {error!r}", 4)
 
 
 def _tell(client: KazooClient, me: int, faults: Collection[str]) -> None:

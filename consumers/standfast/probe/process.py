@@ -70,7 +70,7 @@ def end(process: Process) -> str:
     except ProcessLookupError:
         return "it is gone already"
     except PermissionError:
-        return f"SIGKILL to process {process.pid} is not permitted; the probe must run as root"
+        return f"SIGKILL to process {process.pid} is not permitted; the probe needs CAP_KILL"
     finally:
         os.close(handle)
     return f"sent SIGKILL to process {process.pid}, systemd restarts it"

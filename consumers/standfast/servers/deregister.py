@@ -2,7 +2,8 @@
 
 kafka.service runs this after its main process is gone (ExecStopPost=). Without it everything
 waits until the dead broker's session ends, and its next start may die on NodeExists. After an
-orderly stop nothing is registered any more, and nothing is done.
+orderly stop nothing is registered any more, and nothing is done. After the machine's own death the
+start gate does the same.
 
 What it deletes was registered by the process that died, and by no other:
   - nothing listens on the broker's address any more (a live broker is never deregistered),
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 
 # How long one ZooKeeper server may take for its answer, in seconds: a local one needs 0.01.
 PATIENCE = 1.0
+ANSWER = 5.0  # and in a session, where the whole ensemble has to agree
 
 
 @dataclass(frozen=True)
@@ -131,7 +133,7 @@ def deregister(
 
     True where nothing of this broker is registered any more; and a sentence.
     """
-    if reason := _may_live(address):
+    if reason := may_live(address):
         return False, f"left broker {broker_id} registered: {reason}"
     seen = "no server was asked"
     while time.monotonic() < deadline:
@@ -155,28 +157,34 @@ def deregister_at(server: str, broker_id: int, address: str, began: float) -> tu
     client = clients.zookeeper([server], timeout=PATIENCE)
     client.start(timeout=PATIENCE)
     try:
-        registration = _node(client, f"/brokers/ids/{broker_id}")
-        controller = _node(client, "/controller")
-        deletions, sentence = judge(registration, controller, broker_id, address, began)
-        if not deletions:
-            return registration is None, sentence
-        transaction = client.transaction()
-        for path, version in deletions:
-            transaction.delete(path, version)
-        refused = [result for result in transaction.commit() if isinstance(result, Exception)]
-        if refused:
-            # Somebody was faster: most likely the session ended. Look again.
-            raise ConnectionError(f"the registration changed meanwhile ({refused[0]!r})")
-        return True, f"{sentence} ({time.time() - began:.2f} s, through {server})"
+        done, sentence = remove(client, broker_id, address, began)
+        return done, f"{sentence} ({time.time() - began:.2f} s, through {server})"
     finally:
         client.stop()
+
+
+def remove(client: KazooClient, broker_id: int, address: str, began: float) -> tuple[bool, str]:
+    """As deregister_at, in a session that is open."""
+    registration = _node(client, f"/brokers/ids/{broker_id}")
+    controller = _node(client, "/controller")
+    deletions, sentence = judge(registration, controller, broker_id, address, began)
+    if not deletions:
+        return registration is None, sentence
+    transaction = client.transaction()
+    for path, version in deletions:
+        transaction.delete(path, version)
+    results = transaction.commit_async().get(timeout=ANSWER)
+    if refused := [result for result in results if isinstance(result, Exception)]:
+        # Somebody was faster: most likely the session ended. Look again.
+        raise ConnectionError(f"the registration changed meanwhile ({refused[0]!r})")
+    return True, sentence
 
 
 def _node(client: KazooClient, path: str) -> Node | None:
     from kazoo.exceptions import NoNodeError
 
     try:
-        data, stat = client.get(path)
+        data, stat = client.get_async(path).get(timeout=ANSWER)
     except NoNodeError:
         return None
     return Node(data, stat.version, stat.ephemeralOwner)
@@ -190,7 +198,7 @@ def _is_controller(controller: Node, registration: Node, broker_id: int) -> bool
     return bool(number == broker_id and controller.session == registration.session)
 
 
-def _may_live(address: str) -> str:
+def may_live(address: str) -> str:
     """Why a process may still hold "host:port"; "" where the connection is refused."""
     try:
         clients.connection(address, PATIENCE).close()

@@ -33,6 +33,7 @@ SYSTEMD = {
 MATCHES = (
     "PRIORITY=0", "PRIORITY=1", "PRIORITY=2",
     "+", "SYSLOG_IDENTIFIER=standfast", "PRIORITY=5", "_UID=0",
+    "+", "_SYSTEMD_UNIT=standfast-probe.service", "PRIORITY=5",
     "+", "_PID=1", *(f"MESSAGE_ID={one}" for one in SYSTEMD),
 )  # fmt: skip
 HOLDER = re.compile(r"(begins|ends): (.+?) by (\S+), process \d+, [\d: -]+(.*)")  # tasks/lock.py

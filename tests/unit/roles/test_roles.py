@@ -28,7 +28,7 @@ from cluster.roll import commands as rolled
 from dist.archive import sha256
 from roles.archives.operations import commands as unpacking
 from roles.consumers import operations
-from roles.sets.operations import archive, bring_up, unpack
+from roles.sets.operations import RELOAD, archive, bring_up, together, unpack
 from roles.topics import operations as topics
 from roles.topics.facts import TopicDifferences
 from roles.zookeeper.facts import Voter, VoterState, may_bootstrap
@@ -252,6 +252,18 @@ def test_files_without_a_process_take_effect_with_the_deploy() -> None:
     assert bring_up(BASE, replace(seen, sets={"base": SetSeen()}))
 
 
+@pytest.mark.parametrize(("wait", "code", "good"), [("true", 0, "ab"), ("exit 1", 1, "b")])
+def test_of_services_that_start_together_each_is_good_by_itself(
+    wait: str, code: int, good: str
+) -> None:
+    a, b = ["echo link", RELOAD, wait, "echo a"], ["echo link", RELOAD, "true", "echo b"]
+    script = f"systemctl() {{ echo reload; }}; {together([a, [], b])}"
+    done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, timeout=20)
+    said = done.stdout.split()
+    assert (said[:3], sorted(said[3:])) == (["link", "link", "reload"], list(good))
+    assert done.returncode == code
+
+
 # --- sinks ---
 
 
@@ -290,9 +302,11 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
         assert len(list(topics.apply._inner("/opt/x/standfast", files))) == done
 
 
-def test_the_topics_are_judged_before_they_are_staged() -> None:
+def test_the_topics_are_judged_before_they_are_staged_however_many(tmp_path: Path) -> None:
     """The list travels with the question, not by a file that a deploy would have to put there."""
-    found = TopicDifferences().command("/opt/x/standfast", '[[topic]]\nname = "a\'b"\n')
-    assert "--check" in found
-    assert '[[topic]]\nname = "a\'b"\n' in found
-    assert "/etc/standfast" not in found
+    tool, listed = tmp_path / "standfast", b'[[topic]]\nname = "a\'b"\n' * 10_000
+    ask = ["sh", "-c", TopicDifferences().command(str(tool))]
+    assert subprocess.check_output(ask, input=listed, timeout=20) == b"", "a bare host"
+    tool.write_text('#!/bin/sh\n[ "$3" = --check ] && cat "$2"; exit 2\n')
+    tool.chmod(0o755)
+    assert subprocess.check_output(ask, input=listed, timeout=20) == listed

@@ -46,7 +46,7 @@ def test_every_line_of_todays_units_is_kept(tmp_path: Path) -> None:
     inventory = tmp_path / "lab.yml"
     inventory.write_text(text.replace("build/lab/postgresql.password", str(tmp_path / "password")))
     cluster = load(inventory)
-    called = re.compile(re.escape(f"{ARTIFACTS.host.link}/bin/standfast ") + "(.*)")
+    called = re.compile(re.escape(f"{ARTIFACTS.host.link}/bin/standfast ") + "([^;]*)")
     found = {
         shape(shlex.split(line[1]))
         for machine in cluster.machines.values()

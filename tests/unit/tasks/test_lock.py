@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import io
 import os
 import subprocess
-import sys
 import threading
 from pathlib import Path
 
@@ -13,6 +11,7 @@ import pytest
 
 import connect
 from cluster.model import Cluster
+from roles import before
 from tasks import lock
 from tasks.lock import Held, Lock
 from tests.unit import verify_base
@@ -142,26 +141,15 @@ def test_a_deploy_that_the_holder_starts_is_not_locked_out(
 ) -> None:
     """`fab add` deploys while it holds the lock."""
     with Lock(LAB, ["kafka1"], "an addition"):
-        monkeypatch.setattr(subprocess, "Popen", lambda *_, **__: pytest.fail("it locks"))
-        lock.hold_beside("a deploy")
+        monkeypatch.setattr(before, "_lock", lambda: pytest.fail("it locks"))
+        before.lock_others_out()
         monkeypatch.undo()
     assert lock.HELD not in os.environ
 
 
-def test_a_lock_whose_deploy_ended_meanwhile_ends_in_silence(
-    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
-) -> None:
-    """pyinfra ends at once where it cannot connect."""
-    monkeypatch.setattr(connect, "cluster", lambda: LAB)
-    monkeypatch.setattr(sys, "stdin", io.StringIO())
-    reading, writing = os.pipe()
-    os.close(reading)
-    here = os.dup(1)
-    os.dup2(writing, 1)
-    monkeypatch.setattr(sys, "stdout", os.fdopen(writing, "w"))
-    try:
-        assert lock.main(["a deploy"]) == 0
-    finally:
-        os.dup2(here, 1)
-    assert free()
-    assert capfd.readouterr().err == ""
+def test_a_holder_that_stood_still_for_too_long_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lock, "BEAT", 0.02)
+    monkeypatch.setattr(lock, "SILENCE", 0.01)
+    told = threading.Event()
+    with Lock(LAB, ["kafka1"], "a deploy", told.set):
+        assert told.wait(20)

@@ -22,6 +22,25 @@ BASH = """#!/bin/sh
 script=$(printf %s "$2" | sed "s#/run/standfast#$HOME/run#g"); shift 2
 exec /bin/bash -c "$script" "$@"
 """
+HOLD = """
+import sys, connect
+from tasks.lock import Held, Lock
+try:
+    with Lock(connect.cluster(), connect.cluster().present, sys.argv[1]):
+        print("locked", flush=True)
+        sys.stdin.read()
+except Held as error:
+    print(error)
+"""
+# A deploy that tells of each sign of life, and then asks its user.
+ASKS = """
+from roles import before
+from tasks import lock
+import paramiko
+lock.BEAT = 0.05
+paramiko.Channel.sendall = lambda *_: print("lives", flush=True)
+before.lock_others_out()
+"""
 MADE = (".*", "build", "journal", "__pycache__", "tests", "docs")  # what the commands need not
 
 
@@ -60,10 +79,10 @@ def begun(checkout: Path, *command: str) -> subprocess.Popen[str]:
 def test_who_comes_second_is_told_who_is_at_work(checkouts: tuple[Path, Path]) -> None:
     one, other = checkouts
     pyinfra = str(Path(sys.executable).with_name("pyinfra"))
-    with begun(one, "-m", "tasks.lock", "a roll") as first:
+    with begun(one, "-c", HOLD, "a roll") as first:
         assert first.stdout
         assert first.stdout.readline() == "locked\n"
-        second, _ = begun(other, "-m", "tasks.lock", "a roll").communicate(timeout=100)
+        second, _ = begun(other, "-c", HOLD, "a roll").communicate(timeout=100)
         assert second.startswith("a roll by ")
         assert f"process {first.pid}," in second
         deploy = begun(other, pyinfra, "inventory/hosts.py", "deploy.py", "-y")
@@ -71,7 +90,19 @@ def test_who_comes_second_is_told_who_is_at_work(checkouts: tuple[Path, Path]) -
         assert deploy.returncode == 1
         assert "not now: a roll by " in said
         first.communicate(timeout=100)
-    with begun(other, "-m", "tasks.lock", "a deploy") as after:
+    with begun(other, "-c", HOLD, "a deploy") as after:
         assert after.stdout
         assert after.stdout.readline() == "locked\n", "it went with who held it"
         after.communicate(timeout=100)
+
+
+def test_a_deploy_keeps_its_lock_while_it_waits_for_an_answer(checkouts: tuple[Path, Path]) -> None:
+    one, _ = checkouts
+    (one / "asks.py").write_text(ASKS)
+    pyinfra = str(Path(sys.executable).with_name("pyinfra"))
+    with begun(one, pyinfra, "inventory/hosts.py", "asks.py") as deploy:
+        assert deploy.stdout
+        assert any("Press enter" in line for line in deploy.stdout)
+        assert [deploy.stdout.readline() for _ in range(9)] == ["lives\n"] * 9
+        deploy.communicate("\n", timeout=100)
+    assert deploy.returncode == 0

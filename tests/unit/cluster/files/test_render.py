@@ -186,19 +186,19 @@ def test_the_probe_counts_the_restarts_of_every_other_unit(inventory: Path) -> N
         assert set(counted) == set(cluster.units(name).values()) - {"standfast-probe.service"}
 
 
-def test_a_broker_and_its_class_data_archive_are_of_one_java_line(inventory: Path) -> None:
+@pytest.mark.parametrize("server", ["kafka", "zookeeper"])
+def test_a_server_and_its_class_data_archive_are_of_one_java_line(
+    inventory: Path, server: str
+) -> None:
     """Java takes an archive only where jars, heap and collector are those that it was made with."""
-    cluster = load(inventory)
-    files = sets_of(cluster, "kafka1")["kafka"].files
-    start, make = files["kafka.service"], files["kafka-classes.service"]
+    files = sets_of(load(inventory), "kafka1")[server].files
+    start, make = files[f"{server}.service"], files[f"{server}-classes.service"]
     jars = next(word for word in start.split() if "/libs/*" in word)
-    for word in (jars, f"-Xmx{cluster.kafka.heap}", "-XX:+UseG1GC", "/var/lib/kafka/classes.jsa"):
-        assert word in start
-        assert word in make
+    same = [word for word in start.split() if word.startswith(("-Xmx", "-XX:+Use", "-XX:Shared"))]
+    assert f"-XX:SharedArchiveFile=/var/lib/{server}/classes.jsa" in same
+    assert all(word in make for word in (jars, *same))
     assert make.count(f'"{jars}"') == make.count(jars), "a shell would make a jar the main class"
-    assert "restart --no-block kafka-classes.service" in start, (
-        "one may be made of other jars still"
-    )
+    assert f"restart --no-block {server}-classes" in start, "one may be made of other jars still"
 
 
 @pytest.mark.parametrize("service", ["kafka", "zookeeper"])

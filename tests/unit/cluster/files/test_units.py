@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster.files.unitfile import differences, directives
-from cluster.health.services import class_data, exposed, most_exposed
+from cluster.health.services import EXPOSURE, class_data, exposed
 from cluster.model import Firewall
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.verify_base import lab, sets
@@ -28,7 +28,7 @@ UNITS = {
 @pytest.mark.parametrize("unit", UNITS)
 def test_no_unit_can_do_more_than_it_needs(unit: str, tmp_path: Path) -> None:
     (tmp_path / unit).write_text(UNITS[unit])
-    limit = f"--threshold={10 * most_exposed(unit):.0f}"
+    limit = f"--threshold={10 * EXPOSURE:.0f}"
     done = subprocess.run(
         [ANALYZE, "security", "--offline=true", "--no-pager", limit, str(tmp_path / unit)],
         capture_output=True,
@@ -39,7 +39,7 @@ def test_no_unit_can_do_more_than_it_needs(unit: str, tmp_path: Path) -> None:
 
 
 def test_one_that_can_do_more_is_found() -> None:
-    rated = {"kafka.service": 1.3, "standfast-probe.service": 2.4}
+    rated = {"kafka.service": 1.3, "standfast-probe.service": 2.0}
     assert exposed(["kafka.service", "standfast-probe.service"], rated) == []
     (found,) = exposed(["kafka.service"], {**rated, "kafka.service": 9.2})
     assert (found.what, found.expected, found.found) == ("kafka.service", "2.0 at most", "9.2")
@@ -71,7 +71,8 @@ def test_the_probe_may_ask_for_the_clock_and_end_a_process() -> None:
     assert {"adjtimex", "pidfd_open", "pidfd_send_signal", "fsync"} <= allowed
     assert "clock_settime" not in allowed
     assert unit["ProtectClock"][-1] == "no", "it forbids adjtimex as well"
-    assert unit["ProtectProc"][-1] == "default"
+    assert unit["Group"] == ["root"], "no other sees the servers' processes"
+    assert "CAP_KILL" in unit["AmbientCapabilities"][-1]
 
 
 def test_a_consumer_sees_only_what_is_its_own() -> None:
@@ -91,6 +92,10 @@ def test_a_place_that_a_unit_brings_back_is_known_as_systemd_shows_it() -> None:
 
 
 def test_a_class_data_archive_that_could_not_be_made_is_a_finding() -> None:
-    assert class_data("inactive", there=True) == class_data("activating", there=False) == []
-    assert class_data("inactive", there=False)
-    assert class_data("failed", there=True), "it is the one that did not fit"
+    assert (
+        class_data("kafka", "inactive", there=True)
+        == class_data("kafka", "active", there=False)
+        == []
+    )
+    assert class_data("kafka", "inactive", there=False)
+    assert class_data("kafka", "failed", there=True), "it is the one that did not fit"

@@ -152,7 +152,7 @@ def test_another_heap_restarts_every_voter_and_the_witnesses_are_folded_in() -> 
 def test_what_differs_from_host_to_host_is_told_apart() -> None:
     one = machine("kafka1", meta_properties={})
     here = one.sets["kafka"]
-    old = {n: replace(f, text=(f.text or "").replace("=6000", "=5000"))
+    old = {n: replace(f, text=(f.text or "").replace("ms=6000", "ms=5000"))
            for n, f in here.files[here.current or ""].items()}  # fmt: skip
     links = dict.fromkeys(("staged", "current", "good", "running", "started"), "old")
     here = replace(here, files={"old": old}, **links)  # type: ignore[arg-type]

@@ -23,7 +23,7 @@ def ran(tmp_path: Path) -> Path:
     note = f'#!/bin/sh\necho "$(basename $0) $*" >> {log}\n'
     for name, more in (
         ("systemctl", f'if [ "$1" = cat ]; then grep -qx "$2" {known}; fi'),
-        *((name, "") for name in ("standfast", "rm", "sync")),
+        *((name, "") for name in ("standfast", "find", "rm", "sync")),
     ):
         (tmp_path / name).write_text(note + more + "\n")
         (tmp_path / name).chmod(0o755)
@@ -51,6 +51,7 @@ def test_who_votes_no_more_does_not_start_again_and_has_no_number(ran: Path) -> 
     assert run(commands.retire(UNITS), ran) == [
         "systemctl stop zookeeper.service",
         "systemctl disable --quiet zookeeper.service",
+        *(f"find /etc/systemd -lname /etc/standfast/{service}/* -delete" for service in UNITS),
         "rm -rf /etc/standfast/zookeeper /etc/standfast/identity/zookeeper",
         "rm -rf /etc/standfast/probe /etc/standfast/identity/probe",
         "rm -f /var/lib/zookeeper/data/myid",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -460,3 +461,21 @@ def test_a_broker_waits_until_zookeeper_knows_its_cluster(
 def test_a_broker_without_data_starts_whatever_zookeeper_knows(hosts: Hosts, clock: Clock) -> None:
     hosts.tree = Tree({})
     assert hosts.starts() == 0
+
+
+@pytest.mark.parametrize("but", ["", "it listens", "another listens", "another address"])
+def test_a_registration_from_before_a_power_cut_is_not_in_the_brokers_way(
+    hosts: Hosts, monkeypatch: pytest.MonkeyPatch, but: str
+) -> None:
+    with socket.socket() as own, socket.socket() as other:
+        for number, port, who in (2, other, "another"), (1, own, "it"):
+            port.bind(("127.0.0.1", 0))
+            if but == f"{who} listens":
+                port.listen()
+            at = f"127.0.0.1:{port.getsockname()[1]}"
+            hosts.tree.put(f"/brokers/ids/{number}", {"endpoints": [f"SSL://{at}"], "timestamp": 5})
+        hosts.tree.put("/controller", {"brokerid": 1})
+        monkeypatch.setenv(broker.ADDRESS, "10.0.0.11:9092" if but == "another address" else at)
+        assert hosts.starts() == 0
+    assert bool(hosts.tree["/brokers/ids/1"]) == bool(hosts.tree["/controller"]) == bool(but)
+    assert hosts.tree["/brokers/ids/2"]

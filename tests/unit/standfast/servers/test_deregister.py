@@ -11,7 +11,6 @@ import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from kazoo.exceptions import BadVersionError, RolledBackError
@@ -19,6 +18,7 @@ from kazoo.exceptions import BadVersionError, RolledBackError
 from standfast.__main__ import main
 from standfast.servers import deregister
 from standfast.servers.deregister import Node, judge
+from tests.unit.zookeeper_base import Answer
 
 DIED = 1_700_000_000.0
 HERE = "198.18.0.11:9092"
@@ -110,9 +110,10 @@ class FakeZooKeeper:
     def start(self, timeout: float) -> None: ...
     def stop(self) -> None: ...
 
-    def get(self, path: str) -> tuple[bytes, SimpleNamespace]:
+    def get_async(self, path: str) -> Answer:
         node = {"/controller": controller(), "/brokers/ids/1": registration()}[path]
-        return node.data, SimpleNamespace(version=node.version, ephemeralOwner=node.session)
+        stat = SimpleNamespace(version=node.version, ephemeralOwner=node.session)
+        return Answer((node.data, stat))
 
     def transaction(self) -> FakeZooKeeper:
         self._wanted = []
@@ -121,12 +122,12 @@ class FakeZooKeeper:
     def delete(self, path: str, version: int) -> None:
         self._wanted.append((path, version))
 
-    def commit(self) -> list[Any]:
+    def commit_async(self) -> Answer:
         if any(self.versions.get(path) != version for path, version in self._wanted):
-            return [RolledBackError(), BadVersionError()]
+            return Answer([RolledBackError(), BadVersionError()])
         for path, _ in self._wanted:
             del self.versions[path]
-        return [True, True]
+        return Answer([True, True])
 
 
 @pytest.mark.parametrize(("version", "left"), [(4, []), (5, ["/brokers/ids/1", "/controller"])])
@@ -150,7 +151,7 @@ def test_a_server_that_does_not_serve_is_passed_over(monkeypatch: pytest.MonkeyP
             raise ConnectionError("refused")
         return "" if server == "b:1" else "follower"
 
-    monkeypatch.setattr(deregister, "_may_live", lambda _: "")
+    monkeypatch.setattr(deregister, "may_live", lambda _: "")
     monkeypatch.setattr(deregister.questions, "zookeeper_mode", mode)
     monkeypatch.setattr(deregister, "deregister_at", lambda server, *_: (True, server))
     servers = ["a:1", "b:1", "c:1"]
