@@ -12,7 +12,7 @@ OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
   check push pages quiet five drills unit mutations lint audit-deps parts clean \
-  bench bench-intake bench-store bench-metrics bench-rest bench-tls
+  bench bench-intake bench-store bench-metrics bench-rest bench-deploy bench-failover bench-growth
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -114,8 +114,10 @@ lint: setup ## ruff, mypy --strict, and which folder may import which
 	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
 
 build/tools/.whole: dist/tools.lock
+build/ansible/.whole: bench/ansible/requirements.lock
+build/tools/.whole build/ansible/.whole:
 	@$(PYTHON) -m venv $(@D)
-	@$(@D)/bin/pip install --quiet --disable-pip-version-check --require-hashes -r dist/tools.lock
+	@$(@D)/bin/pip install --quiet --disable-pip-version-check --require-hashes -r $<
 	@touch $@
 
 audit-deps: setup build/tools/.whole ## has a Python package that is installed anywhere a known hole?
@@ -124,9 +126,17 @@ audit-deps: setup build/tools/.whole ## has a Python package that is installed a
 parts: setup build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m dist.parts
 
-bench: bench-intake bench-store bench-metrics ## those three; then it deploys the lab for bench-rest and an audit of a million
+bench: bench-deploy bench-failover bench-intake bench-store bench-metrics bench-growth ## all of them: hours
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
-	@INVENTORY=inventory/lab.yml $(VENV)python -m bench.missed
+
+bench-deploy: dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
+	@$(VENV)python -m bench.deploy $(WITH)
+
+bench-failover: dist ## each rung 20 times, with TLS and without, against Kafka's defaults; WITH="--before COMMIT"
+	@$(VENV)python -m bench.failover $(WITH)
+
+bench-growth: dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"
+	@$(VENV)python -m bench.growth $(WITH)
 
 bench-intake: dist ## records a second and their latency: TLS, flushing, the feed, settings; best with no lab up
 	@$(VENV)python -m bench.intake
@@ -139,9 +149,6 @@ bench-metrics: dist ## what the JMX agent costs: throughput with and without, a 
 
 bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
 	@$(VENV)python -m bench.rest
-
-bench-tls: dist build/lab/postgresql.password ## what TLS costs in pauses and a deploy; makes the lab anew
-	@$(VENV)python -m bench.tls
 
 clean: lab-down ## remove what was built, the caches too
 	rm -rf build .venv

@@ -35,7 +35,7 @@ from tests.servers.security.conftest import converge, mode
 from tests.unit.verify_base import lab
 
 UNIT = (connect.ROOT / "templates/kafka/kafka.service.j2").read_text()
-JAVA = ("-Xms1G", "-Xmx1G", *re.findall(r"-XX:\S*(?:GC|Occupancy)\S*", UNIT))
+JAVA = ("-Xms1G", "-Xmx1G", *re.findall(r"-XX:\S*(?:GC|Occupancy|Tier4)\S*", UNIT))
 APPLICATION = "feed"  # the access rules hold for it, and no quota does
 Topics = Mapping[str, tuple[int, Mapping[str, str]]]  # by name: partitions, settings
 

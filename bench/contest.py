@@ -17,8 +17,12 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from statistics import median
+from typing import TYPE_CHECKING
 
 from connect import ROOT
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 Figures = dict[str, float]  # by a name that has the unit; the contest is about the first
 Rounds = dict[str, dict[str, list[float]]]  # by contestant and figure, a value for each round
@@ -26,14 +30,15 @@ BUSY, STOLEN = "cores busy, %", "stolen, %"
 PAGE, RESULTS = "docs/performance.md", "bench/results"
 
 
+def count(text: str) -> int:
+    """For argparse: a number from 1 up."""
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"must be a number from 1 up, is {text!r}")
+    return int(text)
+
+
 def parser(module: str, doc: str, rounds: int = 5) -> argparse.ArgumentParser:
     """The command line of `python -m bench.MODULE`, with --rounds."""
-
-    def count(text: str) -> int:
-        if not text.isdecimal() or int(text) < 1:
-            raise argparse.ArgumentTypeError(f"must be a number from 1 up, is {text!r}")
-        return int(text)
-
     made = argparse.ArgumentParser(f"python -m bench.{module}", description=doc.split("\n")[0])
     made.add_argument("--rounds", type=count, default=rounds)
     return made
@@ -57,71 +62,129 @@ def hold(
         first = number % len(names)
         for name in names[first:] + names[:first]:
             before()
-            began = _ticks()
-            figures = contestants[name]()
-            busy, stolen, whole = (now - then for now, then in zip(_ticks(), began, strict=True))
-            figures |= {BUSY: 100 * busy / (whole or 1), STOLEN: 100 * stolen / (whole or 1)}
-            said = "; ".join(f"{what} {_number(n)}" for what, n in figures.items())
-            print(f"{number + 1 if number >= 0 else 'warm-up'}: {name}: {said}", file=sys.stderr)
-            for what, figure in figures.items() if number >= 0 else ():
-                found[name].setdefault(what, []).append(round(figure, 3))
+            kept, label = (found, str(number + 1)) if number >= 0 else ({}, "warm-up")
+            turn(kept, name, contestants[name], label)
     return found
 
 
-def table(found: Rounds, against: str = "") -> str:
+def turn(found: Rounds, name: str, contestant: Callable[[], Figures], label: str) -> None:
+    """Measure one contestant once, say so after `label`, and add the figures to `found`."""
+    began = _ticks()
+    figures = contestant()
+    busy, stolen, whole = (now - then for now, then in zip(_ticks(), began, strict=True))
+    figures |= {BUSY: 100 * busy / (whole or 1), STOLEN: 100 * stolen / (whole or 1)}
+    said = "; ".join(f"{what} {_number(n)}" for what, n in figures.items())
+    print(f"{label}: {name}: {said}", file=sys.stderr)
+    for what, figure in figures.items():
+        found.setdefault(name, {}).setdefault(what, []).append(round(figure, 3))
+
+
+def table(found: Rounds, against: str = "", paired: bool = True) -> str:
     """The medians in Markdown; the first figure has its least and its most beside it.
 
     `against` names a contestant: the others' first figure is divided by its own, round by round.
+    Where the rounds are not `paired`, medians are divided, and each row says of how many it is.
     """
     first, *others = dict.fromkeys(what for of in found.values() for what in of if what != STOLEN)
     rows = [["", first, *(["ratio"] if against else []), *others]]
     rows.append(["---", *["---:"] * (len(rows[0]) - 1)])
     for name, of in found.items():
-        row = [name, _spread(of[first])]
-        if against:
+        row = [name if paired else f"{name} ({len(of[first])})", _spread(of[first])]
+        if against and not paired:
+            row.append(_number(median(of[first]) / median(found[against][first])))
+        elif against:
             pairs = zip(of[first], found[against][first], strict=True)
             row.append("1" if name == against else _spread([own / its for own, its in pairs]))
         rows.append(row + [_number(median(of[what])) if what in of else "" for what in others])
-    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+    return _markdown(rows)
 
 
-def publish(name: str, found: Rounds, against: str = "", root: Path = ROOT) -> None:
+def publish(
+    name: str, found: Rounds, against: str = "", root: Path = ROOT, paired: bool = True
+) -> None:
     """Print the table, write NAME.json and NAME.svg, and renew what the page has between
     `<!-- NAME -->` and `<!-- end -->`; a page without these gets them at its end. Raises OSError.
     """
-    text, day, cores = table(found, against), time.strftime("%Y-%m-%d"), os.cpu_count()
-    print(f"\n{name}\n{text}\n", flush=True)
-    (folder := root / RESULTS).mkdir(parents=True, exist_ok=True)
-    kept = json.dumps({"day": day, "cores": cores, "against": against, "rounds": found}, indent=1)
-    (folder / f"{name}.json").write_text(re.sub(r"\n {4}|\n {3}(?=\])", " ", kept) + "\n")
     first, values = next(iter(next(iter(found.values())).items()))
-    _plot(folder / f"{name}.svg", first, {who: of[first] for who, of in found.items()})
-    note = f"[{len(values)} rounds](../{RESULTS}/{name}.json) on {cores} cores, {day}."
+
+    def bars(axes: Axes) -> None:
+        """A bar for each median, and a dot for each round."""
+        axes.barh(list(found), [median(of[first]) for of in found.values()], color="#9ecae1")
+        for row, of in enumerate(found.values()):
+            axes.plot(of[first], [row] * len(of[first]), ".", color="#08306b")
+        axes.invert_yaxis()
+        axes.set_xlabel(first)
+        axes.locator_params("x", nbins=5)
+
+    (root / RESULTS).mkdir(parents=True, exist_ok=True)
+    _plot(root / RESULTS / f"{name}.svg", 0.8 + 0.3 * len(found), bars)
+    link = f"{len(values)} rounds" if paired and len(values) > 1 else "Measured"
+    _keep(root, name, table(found, against, paired), found, against, link, first)
+
+
+def publish_growth(what: str, found: Mapping[int, Rounds], root: Path = ROOT) -> None:
+    """As publish, of commands at several sizes of `what`. Each has seconds first, then two figures
+    of memory; one without figures failed, one with "over, s" was ended.
+    """
+    names = dict.fromkeys(name for at in found.values() for name in at)
+
+    def cell(of: Mapping[str, Sequence[float]] | None) -> str:
+        if not of:
+            return "" if of is None else "**fails**"
+        if "s" not in of:
+            return f"**over {of['over, s'][0]:g} s**"
+        seconds, here, there, *_ = map(median, of.values())
+        return f"{seconds:.1f} s ({here:.0f}, {there:.0f})"
+
+    def lines(axes: Axes) -> None:
+        for name in names:
+            own = {
+                size: median(at[name]["s"]) for size, at in found.items() if "s" in at.get(name, {})
+            }
+            axes.loglog(list(own), list(own.values()), ".-", label=name)
+        axes.set(xlabel=what, ylabel="seconds", xticks=list(found))
+        axes.minorticks_off()
+        axes.yaxis.set_major_formatter("{x:g}")
+        axes.legend(loc="center left", bbox_to_anchor=(1, 0.5), frameon=False)
+
+    rows = [[what, *(f"{size:,}" for size in found)], ["---", *["---:"] * len(found)]]
+    rows += [[name, *(cell(at.get(name)) for at in found.values())] for name in names]
+    every = {f"{size}: {name}": of for size, at in found.items() for name, of in at.items()}
+    (root / RESULTS).mkdir(parents=True, exist_ok=True)
+    _plot(root / RESULTS / f"growth-{what}.svg", 3, lines)
+    _keep(root, f"growth-{what}", _markdown(rows), every, "", "Measured", f"seconds by {what}")
+
+
+def _keep(
+    root: Path, name: str, text: str, found: Rounds, against: str, link: str, shows: str
+) -> None:
+    day, cores = time.strftime("%Y-%m-%d"), os.cpu_count()
+    print(f"\n{name}\n{text}\n", flush=True)
+    kept = json.dumps({"day": day, "cores": cores, "against": against, "rounds": found}, indent=1)
+    (root / RESULTS / f"{name}.json").write_text(re.sub(r"\n {4}|\n {3}(?=\])", " ", kept) + "\n")
+    note = f"[{link}](../{RESULTS}/{name}.json) on {cores} cores, {day}."
     if stolen := [share for of in found.values() for share in of.get(STOLEN, ())]:
         note += f" The hypervisor took {max(stolen):.0f} % of them at most."
     begin, end = f"<!-- {name} -->\n", "<!-- end -->\n"
     above, _, rest = (root / PAGE).read_text().partition(begin)
-    block = f"{text}\n\n{note}\n\n![{first}](../{RESULTS}/{name}.svg)\n"
+    block = f"{text}\n\n{note}\n\n![{shows}](../{RESULTS}/{name}.svg)\n"
     (root / PAGE).write_text(above + begin + block + end + rest.partition(end)[2])
 
 
-def _plot(path: Path, what: str, values: Mapping[str, Sequence[float]]) -> None:
-    """A bar for each median, and a dot for each round."""
+def _plot(path: Path, inches: float, draw: Callable[[Axes], None]) -> None:
     from matplotlib import rc_context
     from matplotlib.figure import Figure
 
-    figure = Figure(figsize=(8, 0.8 + 0.3 * len(values)), layout="constrained")
-    axes = figure.subplots()
-    axes.barh(list(values), [median(own) for own in values.values()], color="#9ecae1")
-    for row, own in enumerate(values.values()):
-        axes.plot(own, [row] * len(own), ".", color="#08306b")
-    axes.invert_yaxis()
-    axes.set_xlabel(what)
+    figure = Figure(figsize=(8, inches), layout="constrained")
+    draw(axes := figure.subplots())
     axes.xaxis.set_major_formatter("{x:,.10g}")
-    axes.locator_params("x", nbins=5)
     axes.spines[["top", "right"]].set_visible(False)
     with rc_context({"svg.fonttype": "none", "svg.hashsalt": path.name}):
         figure.savefig(path, metadata={"Date": None, "Creator": None})
+
+
+def _markdown(rows: Sequence[Sequence[str]]) -> str:
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
 def _ticks() -> tuple[int, int, int]:
@@ -136,4 +199,6 @@ def _number(value: float) -> str:
 
 
 def _spread(values: Sequence[float]) -> str:
+    if len(values) == 1:
+        return _number(values[0])
     return f"{_number(median(values))} ({_number(min(values))} to {_number(max(values))})"

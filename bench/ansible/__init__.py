@@ -1,0 +1,132 @@
+"""The contestant: site.yml, run on a lab with the files that Standfast renders for it."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from pathlib import Path
+from typing import Any
+
+import connect
+import tasks
+from asking import ask
+from bench.labs import Site
+from cluster.files import layout
+from cluster.files.render import FileSet
+from cluster.model import Cluster
+from cluster.releases import RELEASES
+from cluster.renewal.certificates import beside
+from cluster.roll.commands import sh
+from cluster.security.identities import of_machine
+from connect import authority
+from dist.artifacts import agent_archive, artifacts, host_archive
+from roles.archives.operations import UNUSED
+
+HERE, INSTALLED = Path(__file__).parent, connect.ROOT / "build" / "ansible"
+SERVERS = ("zookeeper", "kafka")
+RULES = "nft -st list table inet standfast"
+
+
+def play(site: Site, mitogen: bool = False) -> tuple[float, int]:
+    """The seconds that the playbook takes, and how many tasks changed a host. Raises OSError."""
+    if not (program := INSTALLED / "bin/ansible-playbook").exists():
+        raise OSError(f"{program} is not there: make bench-deploy installs it")
+    inventory = site.folder / "ansible.json"
+    inventory.write_text(json.dumps({"all": {"hosts": variables(site)}}))
+    settings = {
+        "ANSIBLE_CONFIG": str(HERE / "ansible.cfg"),
+        "ANSIBLE_HOME": str(site.folder / "ansible"),
+        "ANSIBLE_SSH_ARGS": f"-F {site.cluster.ssh.config}",  # which shares the connections
+        "LC_ALL": "C.UTF-8",
+    }
+    if mitogen:
+        (plugins,) = INSTALLED.glob("lib/*/site-packages/ansible_mitogen/plugins/strategy")
+        settings |= {"ANSIBLE_STRATEGY_PLUGINS": str(plugins), "ANSIBLE_STRATEGY": "mitogen_linear"}
+    seconds = site.run(program, "-i", str(inventory), str(HERE / "site.yml"), **settings)
+    return seconds, sum(map(int, re.findall(r" changed=(\d+)", site.said)))
+
+
+def variables(site: Site) -> dict[str, dict[str, Any]]:
+    """What the playbook needs to know, by host; each one's files are written into a folder."""
+    cluster, of, found = site.cluster, artifacts(site.cluster), {}
+    kind = sh(". /etc/os-release", "echo $VERSION_CODENAME $(uname -m)")
+    release, processor = connect.run(cluster, "kafka1", kind).split()
+    archives = [
+        {"path": one.path, "tar": str(tar), "has": f"{one.path}/{has}"}
+        for one, tar, has in (
+            (of.kafka, cluster.kafka.archive, "libs"),
+            (of.zookeeper, cluster.zookeeper.archive, "libs"),
+            (of.agent, agent_archive(), "libs"),
+            (of.host, host_archive(release, processor), "lib"),
+        )
+    ]
+    for name, sets in tasks.render(cluster).items():
+        shutil.rmtree(folder := site.folder / "files" / name, ignore_errors=True)
+        for place, text in _files(cluster, name, sets).items():
+            part = "kafka" if re.search(r"/kafka(/current|\.service)", place) else "others"
+            (path := folder / f"{part}{place}").parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+        identities = [
+            {
+                "folder": f"{layout.IDENTITIES}/{one.name}", "user": one.user,
+                "subject": "/" + "/".join(reversed(one.subject.split(","))),
+                "address": one.address, "signer": one.authority,
+            }
+            for one in of_machine(cluster, cluster.hosts[name])
+        ]  # fmt: skip
+        data = (layout.SNAPSHOTS, layout.TRANSACTIONS)
+        found[name] = {
+            "packages": [
+                RELEASES[release].java, "prometheus-node-exporter", "python3", "systemd-timesyncd",
+            ],
+            "names": "".join(f"{h.address} {h.name}\n" for h in cluster.hosts.values()),
+            "folders": [
+                *([one["path"], "root", "root", "755"] for one in archives),
+                *([one["folder"], "root", one["user"], "750"] for one in identities),
+                *([path, "zookeeper", "zookeeper", "750"] for path in data),
+            ],
+            "services": [s.unit for s in sets if s.unit and s.service not in SERVERS],
+            "files": str(folder), "archives": archives, "programs": of.host.path, "unused": UNUSED,
+            "identities": identities, "authority": str(authority.of(cluster).folder),
+            "myid": cluster.hosts[name].zookeeper_id,
+        }  # fmt: skip
+    return found
+
+
+def _files(cluster: Cluster, name: str, sets: list[FileSet]) -> dict[str, str]:
+    """A host's files, by the path at which they are read."""
+    found = {
+        one.links.get(file, f"{layout.SETS}/{one.service}/current/{file}"): text
+        for one in sets
+        for file, text in one.files.items()
+    }
+    for identity in of_machine(cluster, cluster.hosts[name]):
+        for file, text in beside(identity, authority.of(cluster).certificates).items():
+            found[f"{layout.IDENTITIES}/{identity.name}/{file}"] = text
+    return found
+
+
+def outcome(site: Site) -> set[str]:
+    """What a deploy has left, whoever made it, as lines: the checksums of files and programs, the
+    certificates' subjects, the services, the firewall, the topics and their access rules. Raises
+    OSError where a file is missing.
+    """
+    cluster, topics = site.cluster, ask.topics(site.cluster)
+    found = {f"may: {grant}" for grant in topics["grants"]}
+    for name in cluster.topics:
+        topic = topics["topics"][name]
+        found.add(f"{name}: {len(topic['partitions'])} partitions, {sorted(topic['own'].items())}")
+    for name, sets in tasks.render(cluster).items():
+        units = " ".join([layout.FIREWALL, *cluster.units(name).values()])
+        look = sh(
+            f"cksum {' '.join(_files(cluster, name, sets))} {layout.SNAPSHOTS}/myid",
+            f"find {layout.PROGRAMS} -type f ! -name '*.pyc' ! -name .whole -exec cksum {{}} +",
+            f"for of in {layout.IDENTITIES}/*/identity.pem; do"
+            " echo $(stat -c '%n %U %G %a' $of; openssl x509 -noout -subject -issuer -in $of)"
+            "; done",
+            f"systemctl show -p Id,User,ActiveState,UnitFileState {units} | xargs -n 4",
+            RULES,
+        )
+        found |= {f"{name}: {line}" for line in connect.run(cluster, name, look).splitlines()}
+    return found

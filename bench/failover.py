@@ -1,0 +1,196 @@
+"""How long the stream stands still on each rung of the ladder, and in a roll.
+
+    python -m bench.failover [--rounds 4] [--descents 5] [--others 5] [--before COMMIT]
+
+Each contestant has a lab of three hosts and two witnesses, which is off while another has its turn.
+In a turn it goes down the ladder several times under a stream, and rolls its brokers once.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import sys
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+import connect
+from bench import contest
+from bench.contest import Figures, Rounds
+from bench.labs import Site
+from cluster.files.layout import KAFKA, SETS, UNITS, ZOOKEEPER
+from cluster.roll.commands import sh
+from drills import hosts, power
+from drills.history import longest_gap
+from drills.outside import outside
+from drills.stream import Stream
+from drills.wait import LONG, now, wait_until
+
+OURS, PLAIN, DEFAULTS = "Standfast", "Standfast without TLS", "Kafka's defaults, without TLS"
+RATE, ROLL_RATE = 100, 500  # records a second
+UNDER_WAY = 300  # milliseconds after a fault in which an answer from before it may still arrive
+# The settings of servers and clients that say how soon somebody is given up, or tried again.
+TIMING = (
+    "^(zookeeper.(session|connection)|replica.(lag|fetch)|leader.imbalance|socket|request|reconnect"
+    "|retry|topic.metadata|coordinator|session|heartbeat|max.in.flight)"
+)
+AS_SHIPPED = sh(
+    f"sed -i -E '/{TIMING}/d; s/^tickTime=.*/tickTime=2000/; s/^syncLimit=.*/syncLimit=5/'"
+    f" {SETS}/*/current/*.properties",
+    f"for unit in kafka zookeeper; do mkdir -p {UNITS}/$unit.service.d; printf '%s\\n' '[Service]'"
+    f" ExecStartPre= ExecStartPost= ExecStopPost= > {UNITS}/$unit.service.d/bench.conf; done",
+    "systemctl stop '*-classes.service'",
+    f"rm -f {KAFKA}/classes.jsa {ZOOKEEPER}/classes.jsa",
+)
+
+
+def main() -> int:
+    """Measure, and publish after each turn. Ends with 1 where something does not come back."""
+    parser = contest.parser("failover", __doc__, rounds=4)
+    parser.add_argument("--descents", type=contest.count, default=5, help="of Standfast, a round")
+    parser.add_argument("--others", type=contest.count, default=5, help="those of each other one")
+    parser.add_argument("--before", metavar="COMMIT", help="one more contestant")
+    args = parser.parse_args()
+    older = f"commit {args.before}"
+    names = [OURS, PLAIN, *([older] if args.before else []), DEFAULTS]
+    sites = {of: Site(n, witnesses=2, tls=of in (OURS, older)) for n, of in enumerate(names)}
+    found: dict[str, Rounds] = defaultdict(dict)
+    with ExitStack() as labs:
+        for number in range(args.rounds):
+            for name, site in list(sites.items())[:: -1 if number % 2 else 1]:
+                turn = Turn(name, site, found)
+                if not number:
+                    labs.enter_context(site.bare())
+                    if name == older:
+                        site.of_commit(args.before)
+                    turn.prepare()
+                # With Kafka's defaults a descent takes five minutes.
+                turn.take({OURS: args.descents, DEFAULTS: 1}.get(name, args.others))
+                for rung, rounds in found.items():
+                    contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
+    return 0
+
+
+def standstill(times: Mapping[int, Iterable[int]], begin: int, end: int) -> float:
+    """The longest seconds, from `begin` to `end`, in which nothing happened in one partition.
+    `times` are by partition; all in Unix milliseconds.
+    """
+    since = ([begin, *sorted(at for at in series if at > begin)] for series in times.values())
+    return max(longest_gap(series, begin, end) for series in since)
+
+
+class Turn:
+    """One contestant's turn; it adds to `found`, by rung."""
+
+    def __init__(self, name: str, site: Site, found: dict[str, Rounds]) -> None:
+        self.name, self.site, self.found = name, site, found
+        self.cluster, self.alive = site.cluster, list(site.cluster.hosts)
+
+    def prepare(self) -> None:
+        """Deploy onto bare hosts."""
+        self.measure("deploy", lambda: {"a deploy onto five bare machines, s": self.site.deploy()})
+        if self.name == DEFAULTS:
+            self.site.everywhere(AS_SHIPPED)
+            self.kill(*self.cluster.nodes)
+        else:
+            wait_until(lambda: hosts.archived(self.cluster), LONG, "the archives", every=1)
+
+    def take(self, descents: int) -> None:
+        """Switch the lab on, measure, and switch it off."""
+        self.site.enter()
+        self.boot(*self.cluster.nodes)
+        with self.stream(RATE) as stream:
+            for _ in range(descents):
+                self.descend(stream)
+        if self.name != DEFAULTS:  # a roll would not take its files
+            self.site.change_a_setting()
+            self.site.deploy()
+            with self.stream(ROLL_RATE) as stream:
+                self.rung("roll", stream, self.roll)
+        self.kill(*self.cluster.nodes)
+
+    @contextmanager
+    def stream(self, rate: int) -> Iterator[Stream]:
+        """One that flows, on a healthy cluster. Raises OSError where a record of it is lost."""
+        shutil.rmtree(folder := self.site.folder / "stream", ignore_errors=True)
+        with Stream(self.cluster, folder, rate=rate, name="bench") as stream:
+            if self.name == DEFAULTS:
+                path = folder / "producer.properties"
+                path.write_text(re.sub(f"{TIMING}.*", "", path.read_text(), flags=re.M))
+            stream.whole(elect=True)
+            stream.start()
+            stream.healthy()
+            yield stream
+            stream.stop()
+            if problems := stream.result().problems():
+                raise OSError(f"{self.name}: {'; '.join(problems)}")
+
+    def descend(self, stream: Stream) -> None:
+        """Down the ladder, and up again."""
+        crash = partial(hosts.signal, self.cluster)
+        for rung, place in ("broker", -1), ("controller", 0):
+            self.rung(rung, stream, partial(crash, self.ranked(stream)[place], "kafka.service"))
+            stream.healthy()
+        first, second, third = self.ranked(stream)
+        self.rung("consumer", stream, partial(crash, first, "consumer-collector.service"))
+        stream.restored()
+        self.rung("machine", stream, partial(self.kill, first))
+        self.rung("second", stream, partial(self.kill, second))
+        self.kill(third)
+        self.rung("all", stream, partial(self.boot, *self.cluster.hosts))
+        stream.healthy()
+
+    def ranked(self, stream: Stream) -> list[str]:
+        """The hosts, the controller's first."""
+        controller = wait_until(lambda: stream.seen.brokers().controller, LONG, "a controller")
+        return sorted(self.alive, key=lambda host: host != controller)
+
+    def kill(self, *names: str) -> int:
+        """Let machines die silently. Returns when."""
+        self.alive, at = [host for host in self.alive if host not in names], now()
+        with outside():
+            self.site.lab.kill(*names)
+        return at
+
+    def boot(self, *names: str) -> int:
+        """Switch machines on. Returns when sshd answered on all."""
+        self.alive = list(self.cluster.hosts)
+        return power.boot(self.site.lab, names, print, wait=False)
+
+    def roll(self) -> int:
+        """Restart each broker. Returns when that began."""
+        at = now()
+        self.site.run("fab", "roll", "--yes")
+        return at
+
+    def rung(self, rung: str, stream: Stream, fault: Callable[[], int]) -> None:
+        """Bring a fault about, and wait until each partition takes and stores records again."""
+
+        def measured() -> Figures:
+            at = fault()
+            stream.flows(since=max(now(), at + UNDER_WAY))
+            acknowledged = standstill(stream.history.at, at, now())
+            stream.caught_up()
+            end, stored = now(), defaultdict[int, list[int]](list)
+            ask = partial(hosts.stored_times, self.cluster, collector="collector", feed=stream.feed)
+            for answer in connect.each(self.alive, ask).values():
+                if isinstance(answer, OSError):
+                    raise answer
+                for partition, times in answer.items():
+                    stored[partition] += times
+            sink = {"until stored, s": standstill(stored, at, end)}
+            return sink if rung == "consumer" else {"until acknowledged, s": acknowledged, **sink}
+
+        if self.alive:
+            stream.calm(5)
+        self.measure(rung, measured)
+
+    def measure(self, rung: str, contestant: Callable[[], Figures]) -> None:
+        """Measure once more."""
+        contest.turn(self.found[rung], self.name, contestant, rung)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

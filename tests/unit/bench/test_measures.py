@@ -1,0 +1,48 @@
+"""What the benchmarks measure with: the long line, a standstill, and the tables of both."""
+
+from __future__ import annotations
+
+import socket
+import time
+from pathlib import Path
+
+from bench import contest
+from bench.failover import standstill
+from bench.relay import relay
+
+
+def test_a_relay_holds_each_way_for_half_of_the_round_trip() -> None:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        relay(server.getsockname(), 0.2) as port,
+        socket.create_connection(("127.0.0.1", port)) as here,
+        server.accept()[0] as there,
+    ):
+        for source, target in (here, there), (there, here):
+            began = time.monotonic()
+            source.sendall(b"x" * 300_000)
+            source.shutdown(socket.SHUT_WR)
+            assert target.recv(1) == b"x"
+            assert time.monotonic() - began >= 0.1
+            assert len(target.recv(400_000, socket.MSG_WAITALL)) == 299_999
+
+
+def test_a_standstill_is_that_of_the_worst_partition_from_the_fault_on() -> None:
+    assert standstill({0: [0, 5100, 6000, 7000], 1: [0, 7000]}, 5000, 7000) == 2.0
+    assert standstill({0: [5100, 8100]}, 5000, 8200) == 3.0, "an answer was still under way"
+    assert standstill({0: [4000]}, 5000, 9000) == 4.0, "it never went on"
+
+
+def test_contestants_with_fewer_rounds_say_so() -> None:
+    found = {"ours": {"s": [1.0, 2.0, 3.0]}, "theirs": {"s": [8.0]}}
+    rows = contest.table(found, "ours", paired=False).splitlines()[2:]
+    assert rows == ["| ours (3) | 2 (1 to 3) | 1 |", "| theirs (1) | 8 | 4 |"]
+
+
+def test_a_command_that_did_not_end_well_has_no_time(tmp_path: Path) -> None:
+    (page := tmp_path / contest.PAGE).parent.mkdir()
+    page.touch()
+    well = {"s": [1.0, 3.0], "here, MiB": [80.0], "on a host, MiB": [20.0]}
+    found = {3: {"plan": well}, 6: {"plan": {}}, 12: {"plan": {"over, s": [60.0]}}, 24: {}}
+    contest.publish_growth("hosts", found, tmp_path)
+    assert "| plan | 2.0 s (80, 20) | **fails** | **over 60 s** |  |" in page.read_text()
