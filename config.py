@@ -6,7 +6,7 @@ import sys
 from pyinfra import config
 
 sys.dont_write_bytecode = False  # pyinfra would compile the roles anew for each deploy
-gc.freeze()  # what it has imported by now is no garbage: looking through it takes a tenth of a run
+gc.freeze()  # what it has imported by now is no garbage, and need not be searched for it
 
 config.REQUIRE_PYINFRA_VERSION = ">=3.10,<4"
 # The first failure stops everything: without this, -y goes on without the hosts it cannot reach.

@@ -33,9 +33,8 @@ T = TypeVar("T")
 # SSH's settings, by what they are made of: read once, though all machines are asked at once.
 _files: dict[object, sshsettings.Files] = {}
 _reading = threading.Lock()
-lent: dict[
-    str, Transport
-] = {}  # pyinfra's connections, by machine: a deploy's lock needs no others
+# pyinfra's connections, by machine: a deploy's lock needs no others.
+lent: dict[str, Transport] = {}
 
 
 def ssh_files(cluster: Cluster) -> sshsettings.Files:

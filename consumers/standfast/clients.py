@@ -249,7 +249,7 @@ def _context(folder: Path, anybody: bool) -> ssl.SSLContext:
         raise UserError(str(folder), what) from error
 
 
-@lru_cache(4)  # making one takes longer than a handshake
+@lru_cache(4)  # the same files need not be parsed for each connection
 def _context_of(folder: Path, anybody: bool, *_contents: bytes) -> ssl.SSLContext:
     import ssl
 

@@ -12,7 +12,7 @@ from cluster.files.render import Artifact
 from dist.archive import sha256
 from roles.archives.facts import Unpacked
 
-UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # two fifths of the hosts' Python
+UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
 
 
 @operation()

@@ -100,8 +100,9 @@ def activate(
 
 
 def together(each: Sequence[list[str]]) -> str:
-    """The commands for several services as one. systemd reads its units once, which takes a third
-    of a second. Then each is started and waited for by itself; it fails where one of them does.
+    """The commands for several services as one. systemd reads its units once.
+
+    Then each is started and waited for by itself; it fails where one of them does.
     """
 
     def line(commands: Sequence[str]) -> str:

@@ -18,7 +18,6 @@ from tests.lab.conftest import everywhere
 NO_CHANGE = {"commands": 10, "files": 0, "KB sent": 60}
 ONE_CHANGE = {"commands": 11, "files": 1, "KB sent": 180}
 # The CPU of a server's main thread until it serves: with its class-data archive, against without.
-# Measured: 0.4.
 START = 0.9
 
 
