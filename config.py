@@ -1,12 +1,16 @@
 """pyinfra's settings, read from the folder it is started in."""
 
 import gc
+import inspect
 import sys
 
 from pyinfra import config
 
 sys.dont_write_bytecode = False  # pyinfra would compile the roles anew for each deploy
 gc.freeze()  # what it has imported by now is no garbage, and need not be searched for it
+gc.set_threshold(100_000)
+# pyinfra reads its stack at each operation, and Python would search all modules for this file.
+inspect.modulesbyfile["deploy.py"] = "__main__"
 
 config.REQUIRE_PYINFRA_VERSION = ">=3.10,<4"
 # The first failure stops everything: without this, -y goes on without the hosts it cannot reach.

@@ -28,11 +28,13 @@ from roles import (
 
 connect.ready(connect.cluster(), host)
 before.lock_others_out()
+if "node" in host.groups:  # the hosts and the witnesses
+    before.look()
 
 # What cannot be is found before anything is changed, on any host.
 if "kafka" in host.groups:
     kafka.hold_disk_against_inventory()
-if "node" in host.groups:  # the hosts and the witnesses
+if "node" in host.groups:
     before.refuse()
     before.report()
 if "monitor" in host.groups:

@@ -10,7 +10,7 @@ from typing import ParamSpec, TypeVar
 
 from pyinfra import host
 from pyinfra.api import FactBase
-from pyinfra.api.exceptions import DeployError
+from pyinfra.api.exceptions import DeployError, FactProcessError
 from pyinfra.api.host import Host
 
 from cluster.files.render import Artifacts, FileSet, file_sets
@@ -37,6 +37,30 @@ def once(of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
         if key not in _facts:
             _facts[key] = of.get_fact(fact, **arguments)
         return _facts[key]  # type: ignore[return-value]
+
+
+class Outputs(FactBase[list[str]]):
+    """What each of several commands prints. It fails where one of them does."""
+
+    BETWEEN = "\n--- standfast ---\n"
+
+    def command(self, commands: Iterable[str]) -> str:
+        return f" && printf {self.BETWEEN!r} && ".join(f"( {one} )" for one in commands)
+
+    def process(self, output: Iterable[str]) -> list[str]:
+        return "".join(f"{line}\n" for line in output).split(self.BETWEEN)
+
+
+def ask_together(*facts: type[FactBase]) -> None:
+    """Ask this host for several facts by one command; `once` has them from then on. Each command
+    costs two round trips and a sudo. Raises DeployError for an answer that a fact refuses.
+    """
+    outputs = host.get_fact(Outputs, commands=[fact().command() for fact in facts])
+    try:
+        for fact, output in zip(facts, outputs, strict=True):
+            _facts[host.name, fact] = fact().process(output.splitlines())
+    except FactProcessError as error:
+        raise DeployError(f"{host.name}: {error}") from None
 
 
 def or_stop(work: Callable[P, T]) -> Callable[P, T]:

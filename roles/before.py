@@ -28,8 +28,11 @@ from cluster.plan.steps import Step, steps
 from connect import cluster, moving, ssh
 from connect.inventory import SECURING
 from roles import identity
+from roles.archives.facts import Unpacked
+from roles.base.facts import HostsFile, KindOf, Packages
 from roles.sets.facts import read
 from roles.topics.facts import differences
+from roles.zookeeper.facts import Voter
 from tasks import lock
 
 _asking = threading.Lock()
@@ -65,6 +68,11 @@ def _answered(read: Callable[[], str], prompt: object = "") -> str:
     print(prompt, end="", flush=True)
     select.select([sys.stdin], [], [])  # gevent's
     return read()
+
+
+def look() -> None:
+    """Ask a host or a witness what the roles will want to know of it."""
+    roles.ask_together(KindOf, Packages, HostsFile, Unpacked, Voter)
 
 
 def refuse() -> None:

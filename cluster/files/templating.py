@@ -38,6 +38,7 @@ def as_yaml(tree: object) -> str:
     return yaml.dump(tree, Dumper=yaml.CSafeDumper, sort_keys=False, width=10**6).rstrip()
 
 
+@cache  # each host's files have the same
 def _comment(text: str) -> str:
     lines = textwrap.wrap(
         " ".join(text.split()), width=98, break_long_words=False, break_on_hyphens=False

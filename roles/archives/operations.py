@@ -8,6 +8,7 @@ from pathlib import Path
 from pyinfra import host
 from pyinfra.api import FileUploadCommand, operation
 
+import roles
 from cluster.files.render import Artifact
 from dist.archive import sha256
 from roles.archives.facts import Unpacked
@@ -20,7 +21,7 @@ def unpack(wanted: Mapping[Artifact, Path]) -> Iterator[str | FileUploadCommand]
     """Unpack each archive at its artifact's path. An upload that was cut short is found by its
     checksum.
     """
-    there = host.get_fact(Unpacked)
+    there = roles.once(host, Unpacked)
     missing = {a: path for a, path in wanted.items() if a.path not in there}
     links = [a for a in wanted if a.link and f"{a.link} -> {a.path}" not in there]
     if not missing and not links:

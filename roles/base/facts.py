@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pyinfra import host
 from pyinfra.api import FactBase
 from pyinfra.api.exceptions import FactProcessError
+from pyinfra.facts.deb import DebPackages
 
 import roles
 from cluster.files.layout import DATA, KAFKA
@@ -53,6 +54,13 @@ class KindOf(FactBase[Kind]):
 def kind() -> Kind:
     """Of the machine that pyinfra is at, asked once a deploy."""
     return roles.once(host, KindOf)
+
+
+class Packages(DebPackages):
+    """As pyinfra's own. It does not fail without dpkg: KindOf says what is wrong there."""
+
+    def command(self) -> str:
+        return f"if command -v dpkg >/dev/null; then {super().command()}; fi"
 
 
 class HostsFile(FactBase[str]):

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Mapping
 
 from pyinfra import host
 from pyinfra.api import FileUploadCommand, operation
-from pyinfra.facts.deb import DebPackages
 from pyinfra.operations import apt
 
+import roles
 from cluster.files.hosts_file import with_machines
 from cluster.maintenance.commands import unlocked
-from roles.base.facts import HostsFile
+from roles.base.facts import HostsFile, Packages
 
 
 @operation()
@@ -23,7 +23,7 @@ def packages(names: list[str]) -> Iterator[str]:
     Of a name like "systemd-timesyncd|chrony" any one will do; the first is installed where there
     is none.
     """
-    there = host.get_fact(DebPackages)
+    there = roles.once(host, Packages)
     choices = [name.split("|") for name in names]
     missing = [any_of[0] for any_of in choices if not set(any_of) & there.keys()]
     if not missing:
@@ -39,10 +39,10 @@ def packages(names: list[str]) -> Iterator[str]:
 @operation()
 def hosts_file(addresses: Mapping[str, str]) -> Iterator[str | FileUploadCommand]:
     """Name every machine of the cluster in /etc/hosts, by one block, replaced by a rename."""
-    found = host.get_fact(HostsFile)
-    wanted = with_machines(found, addresses)
-    if found == wanted:
+    found = roles.once(host, HostsFile)
+    if found == with_machines(found, addresses):
         host.noop("the hosts file names every machine")
         return
+    wanted = with_machines(host.get_fact(HostsFile), addresses)  # others may have changed it since
     yield FileUploadCommand(io.StringIO(wanted), "/etc/.hosts.standfast")
     yield "chmod 644 /etc/.hosts.standfast && mv /etc/.hosts.standfast /etc/hosts"

@@ -15,8 +15,8 @@ from tests.lab.conftest import everywhere
 
 # Of the machine that has the most. Each command is two round trips. The tests that count these
 # also see that no process is restarted.
-NO_CHANGE = {"commands": 10, "files": 0, "KB sent": 60}
-ONE_CHANGE = {"commands": 11, "files": 1, "KB sent": 180}
+NO_CHANGE = {"commands": 6, "files": 0, "KB sent": 60}
+ONE_CHANGE = {"commands": 7, "files": 1, "KB sent": 180}
 # The CPU of a server's main thread until it serves: with its class-data archive, against without.
 START = 0.9
 

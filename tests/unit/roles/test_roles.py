@@ -26,6 +26,7 @@ from cluster.files.render import Artifact, FileSet
 from cluster.observed.seen import MachineSeen, SetSeen
 from cluster.roll import commands as rolled
 from dist.archive import sha256
+from roles import Outputs
 from roles.archives.operations import commands as unpacking
 from roles.consumers import operations
 from roles.sets.operations import RELOAD, archive, bring_up, together, unpack
@@ -310,3 +311,17 @@ def test_the_topics_are_judged_before_they_are_staged_however_many(tmp_path: Pat
     tool.write_text('#!/bin/sh\n[ "$3" = --check ] && cat "$2"; exit 2\n')
     tool.chmod(0o755)
     assert subprocess.check_output(ask, input=listed, timeout=20) == listed
+
+
+def outputs(*commands: str) -> list[str]:
+    printed = subprocess.check_output(Outputs().command(commands), shell=True, text=True)
+    return Outputs().process(printed.splitlines())
+
+
+def test_facts_that_are_asked_together_get_their_own_lines() -> None:
+    assert outputs("true", "printf a", "echo b; echo", "true") == ["", "a", "b\n\n", ""]
+
+
+def test_a_fact_that_fails_among_others_is_not_taken_for_an_empty_one() -> None:
+    with pytest.raises(subprocess.CalledProcessError):
+        outputs("echo a", "false", "echo b; echo c")
