@@ -41,6 +41,7 @@ SIZES = {
 FEW = 10_000  # records that are sent at each size where something else grows
 FILLED = 1_000  # up to this size: with 10,000 partitions two cores wrote to six of them a second
 RECORD = b'{"text": "%b"}' % (b"x" * 188)
+LARGE = {"disk": "20GB", "bytes_per_day": "200MB"}
 SLOW = 10  # seconds: a command that takes longer is not repeated
 # What a broker's start gate reads and judges after a crash. This changes nothing.
 GATE = f"""
@@ -74,7 +75,7 @@ def main() -> int:
                 with Site(0, brokers=size, topics={"trades": {"partitions": 12}}).bare() as site:
                     grow(site, what, [size], args, found)
         else:
-            with Site(0, kafka={"heap": "1G"}, promise={"disk": "20GB"}).bare() as site:
+            with Site(0, kafka={"heap": "1G"}, promise=LARGE).bare() as site:
                 site.deploy()
                 grow(site, what, sizes, args, found)
     return 0

@@ -149,6 +149,7 @@ def _connected(cluster: Cluster, name: str) -> Connection:
         connection = _made(cluster, name)
         connection.open()
         _at_once(connection.transport.sock)
+        connection.transport.set_keepalive(600)  # finds a machine that died under an audit
         kept.connection = connection
         return connection
 
@@ -173,6 +174,8 @@ def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
     sentence where it fails or takes longer than `seconds`.
     """
     result = ended(cluster, name, command, seconds)
+    if result.exited == -1:  # paramiko's word for no exit code
+        raise OSError(f"{name}: the connection was lost, or the command was killed: try again")
     if result.exited:
         shown = command if len(command) < 200 else f"{command[:60]}…"
         raise OSError(f"{name}: `{shown}` ended with {result.exited}: {result.stderr.strip()}")

@@ -30,7 +30,7 @@ from typing import Any, TypeVar
 import connect
 import tasks
 from cluster.files.layout import COLLECTOR, IDENTITIES
-from cluster.model import Cluster, Collector
+from cluster.model import Cluster, Collector, Promise
 from cluster.roll.commands import tool
 from standfast import clients
 from standfast.audit.together import Audit, together
@@ -41,7 +41,8 @@ from tasks.audit.noted import note
 from tasks.audit.screen import show, times
 
 BUT_FOR_LETTERS = 3  # the exit code where all is whole but for dead letters
-SECONDS = 600.0  # for one host to read its part of the log and of the sink
+SECONDS = 600.0  # for one host to read a small log, and its part of the sink
+SLOWEST = 1e6  # bytes of the log a second, at which it is still waited for
 T = TypeVar("T")
 LENGTHS = {"d": "days", "h": "hours", "m": "minutes"}
 
@@ -178,7 +179,8 @@ def moment(option: str, text: str) -> int | None:
 
 def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     """One collector's audit, by all hosts that keep a part of its sink."""
-    answers = printed(cluster, name, command(cluster, name, "audit", asked.options()))
+    line = command(cluster, name, "audit", asked.options())
+    answers = printed(cluster, name, line, patience(cluster.promise, asked))
     for host, answer in answers.items():
         if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
             answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")
@@ -186,11 +188,20 @@ def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     return together((a for a in answers.values() if not isinstance(a, OSError)), unasked)
 
 
-def printed(cluster: Cluster, name: str, line: str) -> dict[str, dict[str, Any] | OSError]:
+def patience(promise: Promise, asked: Asked) -> float:
+    """The seconds that one host may read: for as much as is promised for the time asked for."""
+    days = ((asked.until or time.time() * 1000) - (asked.since or 0)) / 86_400_000
+    kept = promise.retention_days + promise.outage_days
+    return SECONDS + min(days, kept) * promise.bytes_per_day / SLOWEST
+
+
+def printed(
+    cluster: Cluster, name: str, line: str, seconds: float = SECONDS
+) -> dict[str, dict[str, Any] | OSError]:
     """What a command prints, as JSON; see on_its_hosts."""
 
     def on(host: str) -> dict[str, Any]:
-        answer: dict[str, Any] = json.loads(connect.run(cluster, host, line, SECONDS))
+        answer: dict[str, Any] = json.loads(connect.run(cluster, host, line, seconds))
         return answer
 
     return on_its_hosts(cluster, name, on)
@@ -212,12 +223,12 @@ def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[s
     return answers
 
 
-def sequences(cluster: Cluster, topic: str, feed: str, seconds: float = SECONDS) -> Ranges:
+def sequences(cluster: Cluster, topic: str, feed: str) -> Ranges:
     """The sequences of a feed that the log holds. Raises OSError where not all could be read."""
     from standfast.records import of_feed
 
     # A feed uses no transactions: what it sent is there, though another's open one is before it.
-    log = connect.topic_log(cluster, topic, seconds, isolation="read_uncommitted")
+    log = connect.topic_log(cluster, topic, SECONDS, isolation="read_uncommitted", silence=SECONDS)
     found = Ranges.of(sequence for _, sequence in of_feed(log, feed))
     log.whole()
     return found

@@ -48,6 +48,8 @@ from dist.errors import BuildError
 from tasks.status.screen import screen
 
 SECONDS = 3.5  # for all that is asked; a dead host is known after connect.CONNECT_SECONDS
+# Seconds more for each partition, and for each broker beyond three.
+A_PARTITION, A_BROKER = 0.001, 0.5
 EVERY = 2.0  # seconds from one look to the next
 Sets = Mapping[str, Sequence[FileSet]]
 
@@ -118,7 +120,9 @@ def rendered(cluster: Cluster) -> tuple[Sets, str]:
 
 def look(cluster: Cluster, sets: Sets, unrendered: str) -> Status:
     """Look at the cluster."""
-    seen = snapshot(ask.everything(cluster, sets, seconds=SECONDS))
+    partitions = sum(topic.partitions for topic in cluster.topics.values())
+    more = A_PARTITION * partitions + A_BROKER * max(0, len(cluster.hosts) - 3)
+    seen = snapshot(ask.everything(cluster, sets, seconds=round(SECONDS + more, 1)))
     return judged(cluster, sets, unrendered, seen)
 
 

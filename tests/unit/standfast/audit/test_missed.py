@@ -216,7 +216,7 @@ def test_a_header_that_is_no_text_breaks_no_replay_and_no_look_for_a_feed(
     into.write(second)
     assert (into.written, sum(into.refused.values())) == (0, 1)
     log = TopicLog(reader(of), "replayed", 20.0)
-    monkeypatch.setattr(connect, "topic_log", lambda *_, isolation: log)
+    monkeypatch.setattr(connect, "topic_log", lambda *_, **__: log)
     assert auditing.sequences(lab(), "replayed", "feed") == Ranges()
 
 

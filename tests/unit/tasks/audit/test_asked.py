@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 import connect
@@ -32,3 +34,19 @@ def test_an_audit_of_nothing(
         audit.main(**asked, as_json=False)
     assert ended.value.code == 2
     assert says in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("since", "least", "most"), [("", 14 * 20e9 / 5e6, 1e6), ("5m", 600, 900)])
+def test_a_host_may_read_for_as_long_as_what_is_asked_for_takes(
+    monkeypatch: pytest.MonkeyPatch, since: str, least: float, most: float
+) -> None:
+    """Two weeks of 20 GB a day, at the 5 MB/s of a slow machine; or five minutes of them."""
+    large, given = replace(lab(), promise=replace(lab().promise, bytes_per_day=20 * 10**9)), []
+
+    def run(_cluster: object, _host: str, _line: str, seconds: float) -> str:
+        given.append(seconds)
+        raise OSError("it is off")
+
+    monkeypatch.setattr(connect, "run", run)
+    audit.ask(large, "collector", audit.Asked.of("", since, ""))
+    assert least < min(given) <= max(given) < most
