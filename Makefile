@@ -80,7 +80,7 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
 
 servers: dist build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
-	@$(LAB_TESTS) --session-timeout 900 -m "not drill" tests/servers
+	@$(LAB_TESTS) --session-timeout 900 -n 3 --dist loadfile -m "not drill" tests/servers
 
 check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.py, or T="… -k kill_9"
 	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/lab/test_faults.py))

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -147,7 +148,7 @@ class Probe:
     """The probe in a thread, with the times cut down to a fifteenth; `seen` is its state file."""
 
     def __init__(self, path: Path, address: str, peers: list[str], pid: int) -> None:
-        self.path = path
+        self.path, self._pid = path, pid
         server = Server("zookeeper", "test.service", address, tuple(peers), (str(path.parent),))
         host = Host("test", 0.1, {"zookeeper": server})
         self.stop = Stop()
@@ -183,6 +184,8 @@ class Probe:
         """Its threads end with it: one that went on would write into the next tests."""
         self.stop.asked = True
         self._thread.join(10)
+        with suppress(ProcessLookupError):  # or they wait for a frozen server's answer
+            os.kill(self._pid, signal.SIGCONT)
         for thread in threading.enumerate():
             if isinstance(thread, Turns):
                 thread.join(20)
