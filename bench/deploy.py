@@ -28,7 +28,7 @@ OURS, PLAIN, FLOOR = (
     "floor: apt and tar over ssh",
 )
 ANSIBLE, MITOGEN = "Ansible with pipelining", "Ansible with Mitogen"
-AGAIN = 3  # second runs in a turn; of Ansible's, which take far longer, one
+AGAIN = 7  # second runs in a turn; of Ansible's, which take far longer, one
 
 
 def main() -> int:

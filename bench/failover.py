@@ -54,7 +54,7 @@ def main() -> int:
     parser.add_argument("--before", metavar="COMMIT", help="one more contestant")
     args = parser.parse_args()
     older = f"commit {args.before}"
-    names = [OURS, PLAIN, *([older] if args.before else []), DEFAULTS]
+    names = [*([older] if args.before else []), OURS, PLAIN, DEFAULTS]
     sites = {of: Site(n, witnesses=2, tls=of in (OURS, older)) for n, of in enumerate(names)}
     found: dict[str, Rounds] = defaultdict(dict)
     with ExitStack() as labs:
@@ -69,7 +69,8 @@ def main() -> int:
                 # With Kafka's defaults a descent takes five minutes.
                 turn.take({OURS: args.descents, DEFAULTS: 1}.get(name, args.others))
                 for rung, rounds in found.items():
-                    contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
+                    if OURS in rounds:
+                        contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
     return 0
 
 
