@@ -152,7 +152,7 @@ def any_answer(brokers: Sequence[str], kind: int, content: bytes, seconds: float
     """
     why, until = "no broker was named", time.monotonic() + seconds
     for left, broker in zip(range(len(brokers), 0, -1), brokers, strict=True):
-        share = max(0.05, until - time.monotonic()) / left
+        share = max(0.05, until - time.monotonic()) / min(left, 3)  # enough among many
         try:
             return Answer(kafka_answer(broker, kind, 0, content, share))
         except OSError as error:

@@ -28,6 +28,7 @@ from confluent_kafka.admin import (
 from standfast import clients
 from standfast.errors import Failure
 from standfast.topics import rights
+from standfast.topics.again import PAUSE, Unavailable, answer
 from standfast.topics.plan import (
     CREATE,
     PARTITIONS,
@@ -48,7 +49,6 @@ if TYPE_CHECKING:
 
     from confluent_kafka.admin import AdminClient
 
-PAUSE = 0.2  # seconds between two looks
 # Seconds for one request. librdkafka goes on waiting for a controller that died; a new request,
 # after a new look, goes to the new one.
 PATIENCE = 5.0
@@ -69,10 +69,6 @@ PASSING = {
 }
 
 
-class Unavailable(Failure):
-    """The cluster could not do it just now."""
-
-
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("config", type=Path, metavar="topics.toml")
     group = parser.add_mutually_exclusive_group(required=True)
@@ -87,8 +83,9 @@ def run(args: argparse.Namespace) -> int:
     admin = clients.admin(desired.bootstrap)
     size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)
     end = time.monotonic() + args.deadline + EACH * size
-    changes = differences(desired, look(admin, desired))
-    denied = rights.differences(admin, desired)
+    first = 0 if args.check else end  # a deploy checks before it starts the brokers
+    changes = differences(desired, answer(lambda: look(admin, desired), first))
+    denied = answer(lambda: rights.differences(admin, desired), first)
     every = [*changes, *denied]
     if args.check:
         _print(every)

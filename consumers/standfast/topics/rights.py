@@ -11,6 +11,7 @@ from standfast import textfile
 from standfast.errors import Failure
 from standfast.servers import grants, passwords, quotas
 from standfast.servers.ask_kafka import words
+from standfast.topics.again import PAUSE, Unavailable, answer
 from standfast.topics.plan import Change, Desired, not_allowed, not_known, not_limited
 
 if TYPE_CHECKING:
@@ -21,27 +22,26 @@ if TYPE_CHECKING:
     from standfast.servers.grants import Grant
     from standfast.servers.quotas import Quota
 
-PAUSE = 0.2  # seconds between two looks
 PATIENCE = 5.0  # seconds for one request
 AT_ONCE = 50  # changes in one request
 
 
 def differences(admin: AdminClient, desired: Desired) -> list[Change]:
-    """What is not as it is listed. Raises Failure where that cannot be read."""
+    """What is not as it is listed. Raises Unavailable where that cannot be read."""
     allowed, limited = _there(admin, desired)
     found = [*not_allowed(desired.grants, allowed), *not_limited(desired.quotas, limited)]
     if desired.passwords:
         try:
             found += not_known(desired.passwords, passwords.there(desired.bootstrap, PATIENCE))
         except OSError as error:
-            raise Failure("kafka", f"who has a password cannot be read ({error})") from error
+            raise Unavailable("kafka", f"who has a password cannot be read ({error})") from error
     return found
 
 
 def give(admin: AdminClient, desired: Desired, end: float) -> None:
     """Make it so; Failure at `end` (monotonic)."""
     while True:
-        allowed, limited = _there(admin, desired)
+        allowed, limited = answer(lambda: _there(admin, desired), end)
         denied = sorted(set(desired.grants) - set(allowed))
         free = sorted(set(desired.quotas) - set(limited))
         if not denied and not free:
@@ -81,4 +81,4 @@ def _there(admin: AdminClient, desired: Desired) -> tuple[list[Grant], list[Quot
     try:
         return grants.there(admin, PATIENCE), quotas.there(desired.bootstrap, PATIENCE)
     except (KafkaException, OSError) as error:
-        raise Failure("kafka", f"what is allowed cannot be read ({words(error)})") from error
+        raise Unavailable("kafka", f"what is allowed cannot be read ({words(error)})") from error

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from concurrent.futures import Future
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -224,3 +225,21 @@ def test_partitions_that_take_longer_than_one_request_are_waited_for(
     admin: Any = SimpleNamespace(create_partitions=create_partitions)
     command.converge(admin, DESIRED, differences(DESIRED, few), time.monotonic() + 60)
     assert not list(looks)
+
+
+@pytest.mark.parametrize("check", [False, True])
+def test_brokers_that_answer_late_are_waited_for_but_by_a_check(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, check: bool
+) -> None:
+    late = [command.Unavailable("kafka", "none answers within 5 s")]
+
+    def look(admin: object, desired: Desired) -> dict[str, Actual]:
+        if late:
+            raise late.pop()
+        return WHOLE
+
+    monkeypatch.setattr(command, "look", look)
+    monkeypatch.setattr(command.clients, "admin", lambda _: None)
+    (path := tmp_path / "topics.toml").write_text(FILE)
+    with pytest.raises(Failure) if check else nullcontext():
+        assert command.run(SimpleNamespace(config=path, check=check, deadline=60)) == 0

@@ -1,0 +1,27 @@
+"""Brokers that have just started, or make many partitions, answer late: they are asked again."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TypeVar
+
+from standfast.errors import Failure
+
+T = TypeVar("T")
+PAUSE = 0.2  # seconds between two looks
+
+
+class Unavailable(Failure):
+    """The cluster could not do it just now."""
+
+
+def answer(ask: Callable[[], T], end: float) -> T:
+    """What `ask` returns. Raises Unavailable where it still does so at `end` (monotonic)."""
+    while True:
+        try:
+            return ask()
+        except Unavailable:
+            if time.monotonic() > end:
+                raise
+        time.sleep(PAUSE)
