@@ -5,23 +5,24 @@ from __future__ import annotations
 import connect
 from cluster.health import servers as health
 from cluster.health.finding import Finding
+from cluster.observed.seen import TopicsSeen
 from tasks.plan.topics import differences
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold
 
 
+def with_settings(looks: Looks) -> TopicsSeen:
+    """The topics. The check fails where their settings were not read: they may well be right."""
+    seen = looks.topics()
+    if why := seen.complaint or seen.unset:
+        hold([Finding("topics", "the cluster's topics", why, "journalctl -u kafka.service")])
+    return seen
+
+
 def test_every_topic_is_as_declared(looks: Looks) -> None:
     """partitions and settings as declared"""
     name = next(iter(connect.cluster().hosts))
-    seen = looks.topics()
-    if seen.complaint:
-        hold(
-            [
-                Finding(
-                    "topics", "the cluster's topics", seen.complaint, "journalctl -u kafka.service"
-                )
-            ]
-        )
+    seen = with_settings(looks)
     hold(
         [
             Finding(
@@ -42,12 +43,12 @@ def test_no_partition_is_offline_or_under_replicated(looks: Looks) -> None:
 
 def test_every_partition_has_the_in_sync_replicas_for_a_write(looks: Looks) -> None:
     """in-sync replicas at least min ISR"""
-    hold(health.writable(looks.topics()))
+    hold(health.writable(with_settings(looks)))
 
 
 def test_no_topic_would_be_lost_with_one_machine(looks: Looks) -> None:
     """internal topics on three brokers"""
-    hold(health.on_three(looks.topics()))
+    hold(health.on_three(with_settings(looks)))
 
 
 def test_every_partition_is_led_by_its_preferred_leader(looks: Looks) -> None:
