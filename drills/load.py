@@ -40,20 +40,16 @@ class Load:
         rate: float = 300.0,
         seed: int = 1,
         name: str = "drill",
-        linger: int | None = None,
     ) -> None:
         """Nothing is sent yet. `folder` is made, and keeps the ledger and the feed's log; `rate` is
-        in records a second. `linger` (ms) stands in for the inventory's: a load costs the lab's
-        cores by its batches, not by its records.
+        in records a second.
         """
         if not cluster.is_lab:
             connect.die(f"{cluster.name}: is no lab, and made-up trades go to no other", code=2)
         self.cluster, self.folder, self.topic = cluster, folder, topic
         folder.mkdir(parents=True, exist_ok=True)
         self.ledger = folder / "ledger"
-        values = {row.name: row.value for row in producer_settings(cluster)}
-        values |= {"linger.ms": str(linger)} if linger else {}
-        settings = "".join(f"{key}={value}\n" for key, value in values.items())
+        settings = "".join(f"{s.name}={s.value}\n" for s in producer_settings(cluster))
         (folder / "producer.properties").write_text(settings)
         self._command = [
             *(sys.executable, "-m", "standfast", "feed", "--bootstrap", cluster.bootstrap),

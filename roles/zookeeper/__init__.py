@@ -21,7 +21,6 @@ def configure() -> None:
     """A voter's number; and, where not one of all voters holds data, the word that lets them
     begin empty.
     """
-    roles.once(host, Voter)  # each its own, all at the same time
     seen = {h.name: roles.once(h, Voter) for h in inventory.get_group("node")}
     # One that is down for days may hold what all others lack.
     voters = {name: seen.pop(name, VoterState(has_data=True)) for name in cluster().voters}

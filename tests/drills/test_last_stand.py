@@ -36,7 +36,7 @@ def stream(
 ) -> Iterator[Stream]:
     """A load; afterwards the lab is whole, whatever a test left."""
     folder = tmp_path_factory.mktemp("last-stand")
-    with Stream(cluster, folder, rate=100, name="last-stand", linger=1000) as running:
+    with Stream(cluster, folder, rate=100, name="last-stand") as running:
         running.start()
         running.healthy()
         try:
