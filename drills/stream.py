@@ -28,6 +28,7 @@ from drills.result import Fault, InSink, Result, in_sink
 from drills.seen import Seen
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfast.feed.ledger import Ledger, read_ledger
+from standfast.supervision import turns
 from tasks.audit.audit import on_its_hosts
 from tasks.roll.dynamic import elect_preferred
 
@@ -175,12 +176,10 @@ class Stream(Load):
         with suppress(Overdue):  # it is said below, record by record
             self.caught_up(seconds)
         ledger = read_ledger(self.ledger)
-        while True:
+        for _ in turns(deadline - time.monotonic(), 1):
             sinks, unasked = self._ask(ledger, config)
-            late = any(sink.verdict.missing for sink in sinks.values()) or unasked
-            if not late or time.monotonic() >= deadline:
+            if not unasked and not any(sink.verdict.missing for sink in sinks.values()):
                 break
-            time.sleep(1)
         known = self.summary.get("sent", 0) + self.summary.get("acknowledged_before", 0)
         return Result(
             ledger.feed,

@@ -6,6 +6,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from standfast.supervision import turns
+
 T = TypeVar("T")
 # Seconds for what comes by itself: it took a tenth of it on a quiet machine, and where all is well
 # a deadline costs nothing.
@@ -35,15 +37,12 @@ def wait_until(look: Callable[[], T], seconds: float, what: str, every: float = 
     Raises Overdue with `what` (what was waited for) after `seconds`. An OSError or a NotYet that
     `look` raises means "not yet", and the last one is in the sentence.
     """
-    deadline = time.monotonic() + seconds
     seen = ""
-    while True:
+    for _ in turns(seconds, every):
         try:
             if found := look():
                 return found
             seen = ""
         except (OSError, NotYet) as error:
             seen = f"; last seen: {error}"
-        if time.monotonic() >= deadline:
-            raise Overdue(f"waited {seconds:g} s in vain for {what}{seen}")
-        time.sleep(every)
+    raise Overdue(f"waited {seconds:g} s in vain for {what}{seen}")

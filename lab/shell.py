@@ -1,10 +1,11 @@
 """Run a program, wait for a condition: both with a deadline, both with a plain sentence."""
 
 import subprocess
-import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from standfast.supervision import turns
 
 
 class LabError(Exception):
@@ -53,11 +54,8 @@ def wait_until(
     condition: Callable[[], bool], seconds: float, place: str, what: str, every: float = 0.05
 ) -> None:
     """Return as soon as `condition` holds; LabError saying `what` did not happen in time."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() >= deadline:
-            raise LabError(place, f"{what}: waited {seconds:g} s in vain")
-        time.sleep(every)
+    if not any(condition() for _ in turns(seconds, every)):
+        raise LabError(place, f"{what}: waited {seconds:g} s in vain")
 
 
 def together(tasks: Sequence[Callable[[], object]]) -> None:

@@ -1,4 +1,4 @@
-"""How a process answers to systemd: ready, alive by progress, asked to stop, crash-looping.
+"""How a process answers to systemd, waits with a deadline, and writes to the journal.
 
 Without systemd (no NOTIFY_SOCKET) the notices go nowhere and everything else works the same.
 """
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from standfast import textfile
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterator
     from pathlib import Path
 
 
@@ -82,6 +82,22 @@ class Stop:
         while not self.asked and (left := deadline - time.monotonic()) > 0:
             watchdog.progress(lambda: status)
             time.sleep(min(0.2, left))
+
+
+def turns(seconds: float, every: float) -> Iterator[None]:
+    """The one loop of a wait: yields at once, and again after each pause of `every` seconds.
+
+    It ends after the first turn that finishes `seconds` or more after the start. So there is always
+    one turn, and the caller says after the loop, in its own words, what did not come:
+
+        if not any(serves() for _ in turns(60, every=0.5)):
+            raise Failure(host, "did not serve within 60 s")
+    """
+    deadline = time.monotonic() + seconds
+    yield
+    while time.monotonic() < deadline:
+        time.sleep(every)
+        yield
 
 
 class Starts:

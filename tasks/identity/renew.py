@@ -7,7 +7,6 @@ nobody can connect to any server.
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 
@@ -20,6 +19,7 @@ from cluster.roll.due import Due
 from cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
 from cluster.words import listed
 from connect import authority
+from standfast.supervision import turns
 from tasks import lock, rendered
 from tasks.identity import look
 from tasks.identity.certs import begun, show
@@ -112,8 +112,7 @@ def late(cluster: Cluster, names: Collection[str]) -> list[str]:
     """Wait until every server of these machines shows the certificate that it has. Returns a
     sentence for each of which that was not seen within `WAIT` seconds.
     """
-    until = time.monotonic() + WAIT
-    while True:
+    for _ in turns(WAIT, EVERY):
         found, unasked = look.everything(cluster, processes=False)
         left = [f"{name}: {why}" for name, why in unasked.items() if name in names]
         left += [
@@ -121,9 +120,9 @@ def late(cluster: Cluster, names: Collection[str]) -> list[str]:
             for one in found
             if one.machine in names and not one.in_use
         ]
-        if not left or time.monotonic() > until:
-            return left
-        time.sleep(EVERY)
+        if not left:
+            break
+    return left
 
 
 def restart_consumers(cluster: Cluster, held: lock.Lock, again: str) -> int:

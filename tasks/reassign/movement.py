@@ -28,6 +28,7 @@ from cluster.sizes import show_size
 from cluster.words import places
 from standfast.servers import reassignments
 from standfast.servers.reassignments import Disk, Place
+from standfast.supervision import turns
 from tasks.lock import Lock
 from tasks.reassign.throttle import lift, throttled
 from tasks.roll.dynamic import elect_preferred
@@ -69,16 +70,13 @@ class Movement:
         nothing is expected either.
         """
         but = but or self.leaving
-        end = time.monotonic() + GATE
-        while True:
+        for _ in turns(GATE, EVERY):
             seen = self.look()
             found = gates.brokers(self.cluster, seen, but=but)
             found += gates.replicas(self.cluster, seen.topics, but=but)
             if not found:
                 return seen
-            if time.monotonic() > end:
-                raise Stopped(f"the cluster was not whole within {GATE:.0f} s", found)
-            time.sleep(EVERY)
+        raise Stopped(f"the cluster was not whole within {GATE:.0f} s", found)
 
     def planned(self, seen: Snapshot) -> list[Move]:
         """What is left to be moved. Raises Stopped where a disk would not hold it."""

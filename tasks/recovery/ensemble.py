@@ -6,7 +6,6 @@ import getpass
 import json
 import platform
 import shlex
-import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from typing import NoReturn
@@ -17,6 +16,7 @@ from cluster.observed.seen import Narrowed
 from cluster.recovery.ensemble import Refused, Sight, sight
 from cluster.roll.commands import tool
 from standfast.servers import questions
+from standfast.supervision import turns
 
 LOOK = 20.0  # seconds for a machine to read its ZooKeeper data
 STEP = 120.0  # seconds for one step on a machine: a voter is stopped, its data copied
@@ -121,11 +121,10 @@ def serving(cluster: Cluster) -> list[str]:
 
 def until(there: Callable[[], str], seconds: float, what: str) -> None:
     """Wait until `there` says nothing any more. Raises OSError, with what it said last."""
-    deadline = time.monotonic() + seconds
-    while why := there():
-        if time.monotonic() >= deadline:
-            raise OSError(f"waited {seconds:.0f} s in vain for {what}: {why}")
-        time.sleep(EVERY)
+    for _ in turns(seconds, EVERY):
+        if not (why := there()):
+            return
+    raise OSError(f"waited {seconds:.0f} s in vain for {what}: {why}")
 
 
 def refuse(task: str, refused: Refused) -> NoReturn:

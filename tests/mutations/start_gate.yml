@@ -116,8 +116,8 @@ consumers/standfast/gate/voter.py:
   tests: [standfast/gate/test_voter]
   without:
     - why: A voter with damaged data does not start until the others serve without it.
-      text: while not quorum(others)
-      becomes: while not quorum(others) and time.monotonic() < deadline
+      text: if not any(quorum(others) for _ in turns(args.deadline, EVERY))
+      becomes: if not any(quorum(others) for _ in turns(args.deadline, EVERY)) and False
     - why: A leader without a majority is no quorum.
       text: return "leader" in serving and len(serving) >= (len(others) + 1) // 2 + 1
       becomes: return "leader" in serving

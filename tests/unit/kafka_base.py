@@ -7,11 +7,12 @@ a fatal error) is asked of the same library through ctypes.
 from __future__ import annotations
 
 import ctypes
-import time
 from ctypes import c_char_p, c_int, c_int16, c_int32, c_size_t, c_void_p
 from typing import TYPE_CHECKING, Any
 
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition, cimpl
+
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,10 +34,7 @@ def _handle(client: Any) -> c_void_p:
 
 def until(true: Callable[[], object], what: str) -> None:
     """Wait until `true()` is so; fails after 20 s with `what`."""
-    deadline = time.monotonic() + 20
-    while not true():
-        assert time.monotonic() < deadline, f"not within 20 s: {what}"
-        time.sleep(0.002)
+    assert any(true() for _ in turns(20, 0.002)), f"not within 20 s: {what}"
 
 
 def fatal(client: Any) -> None:

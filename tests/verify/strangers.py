@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 import ssl
 import struct
-import time
 from contextlib import closing
 from functools import partial
 from http import HTTPStatus
@@ -16,6 +15,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 from cluster.model import Cluster
 from standfast import clients
+from standfast.supervision import turns
 
 ANSWER = 10.0  # seconds for one that should come
 PATIENCE = 2.0  # seconds for one that should not
@@ -100,8 +100,7 @@ def kept_out(cluster: Cluster, name: str, password: str) -> str:
         brokers, security_protocol="sasl_ssl", sasl_mechanism="SCRAM-SHA-512",
         sasl_username=name, sasl_password=password, error_cb=told.append,
     )  # fmt: skip
-    until = time.monotonic() + ANSWER
-    while True:
+    for _ in turns(ANSWER, 0):  # each question waits by itself
         try:
             admin.list_topics(timeout=PATIENCE)
             return ""
@@ -109,5 +108,5 @@ def kept_out(cluster: Cluster, name: str, password: str) -> str:
             admin.poll(0)
             if KafkaError._AUTHENTICATION in [one.code() for one in told]:
                 return "_AUTHENTICATION"
-            if time.monotonic() > until:
-                return str(error.args[0].name())
+            why = str(error.args[0].name())
+    return why

@@ -14,6 +14,7 @@ from cluster.health import metrics as health
 from cluster.health.finding import Finding
 from cluster.health.machines import monitor_ports
 from cluster.monitoring.rules import SCRAPE
+from standfast.supervision import turns
 from tests.verify import machines
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold, unasked
@@ -42,14 +43,14 @@ def deadline() -> float:
 def soon(name: str, judge: Callable[[str], list[Finding]], *asked: str) -> None:
     """End the check by what a machine's answer comes to."""
     cluster, command = connect.cluster(), "python3 -IS -c %s" + " %s" * len(asked)
-    while True:
+    for _ in turns(deadline() - time.monotonic(), 2):
         try:
             found = judge(machines.run(cluster, cluster.machines[name], command, GET, *asked))
         except (OSError, ValueError, KeyError) as error:
             unasked(name, error)
-        if not found or time.monotonic() > deadline():
-            return hold(found)
-        time.sleep(2)
+        if not found:
+            break
+    hold(found)
 
 
 def test_every_service_has_its_metrics(looks: Looks, node: str) -> None:

@@ -24,6 +24,7 @@ from standfast.ranges import Ranges
 from standfast.records import record_of
 from standfast.servers.topic_log import ANSWER, PAUSE, Stretch, at, following, partitions
 from standfast.sinks.base import Unavailable
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     import argparse
@@ -255,14 +256,11 @@ def opened(
     from confluent_kafka import TopicPartition
 
     place = TopicPartition(topic.name, number, end)
-    while True:
+    for _ in turns(patience - time.monotonic(), PAUSE):
         _, high = peek.get_watermark_offsets(place, timeout=ANSWER)  # first, since both only grow
         _, stable = consumer.get_watermark_offsets(place, timeout=ANSWER)
         if stable != end or stable >= high:
             return None
-        if time.monotonic() > patience:
-            break
-        time.sleep(PAUSE)
     first = following(peek, [place], ANSWER).get((topic.name, number))
     since = first.stored if first else None
     if topic.until is not None and since is not None and since > topic.until + MARGIN:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from standfast.servers import questions
 from standfast.servers.answer import Answer
 from standfast.sinks.base import Unavailable
-from standfast.supervision import alarm
+from standfast.supervision import alarm, turns
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -111,13 +111,13 @@ class TopicIds:
 
 def topic_id(bootstrap: Sequence[str], topic: str, seconds: float = 10.0) -> str:
     """The id of one topic, asked for once. Raises Unavailable where no broker tells it in time."""
-    ids, deadline = TopicIds(bootstrap, [topic]), time.monotonic() + seconds
-    while True:
+    ids = TopicIds(bootstrap, [topic])
+    for _ in turns(seconds, 0):  # `of` waits by itself
         try:
             return ids.of(topic)
-        except Unavailable:
-            if time.monotonic() > deadline:
-                raise
+        except Unavailable as error:
+            last = error
+    raise last
 
 
 def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str, dict[str, str]]:

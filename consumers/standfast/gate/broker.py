@@ -22,7 +22,7 @@ from standfast.gate import held, whose
 from standfast.gate.decide import Others, Step, step
 from standfast.on_disk.copies import Data, Fault
 from standfast.servers import deregister, questions, registered
-from standfast.supervision import Sparing, alarm, say, some
+from standfast.supervision import Sparing, alarm, say, some, turns
 
 if TYPE_CHECKING:
     import argparse
@@ -313,10 +313,9 @@ def _some(what: list[str]) -> str:
 
 def _asked(ask: Callable[[], Seen], deadline: float) -> Seen | str:
     """The first answer; or, from the deadline on, why there was none."""
-    while True:
+    for _ in turns(deadline - time.monotonic(), 0.05):
         try:
             return ask()
         except registered.errors() as error:
-            if time.monotonic() >= deadline:
-                return str(error) or type(error).__name__
-        time.sleep(0.05)
+            why = str(error) or type(error).__name__
+    return why

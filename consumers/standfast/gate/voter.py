@@ -12,7 +12,7 @@ from standfast.gate import held
 from standfast.on_disk import zookeeper
 from standfast.on_disk.aside import put_aside
 from standfast.servers import questions
-from standfast.supervision import say
+from standfast.supervision import say, turns
 
 if TYPE_CHECKING:
     import argparse
@@ -58,15 +58,13 @@ def _refilled(
     args: argparse.Namespace, home: Path, others: list[str], places: list[Path], fault: str
 ) -> str:
     """Put damaged data aside, once the others serve without them; why not, where they do not."""
-    deadline = time.monotonic() + args.deadline  # from here: what was read may be large
     say(f"gate: {fault}: waits until the others serve without it", 4)
-    while not quorum(others):
-        if time.monotonic() >= deadline:
-            return (
-                f"{fault}; start the others first: once they serve, its data are put aside and it "
-                "gets theirs"
-            )
-        time.sleep(EVERY)
+    # The deadline counts from here: reading the data may have taken long.
+    if not any(quorum(others) for _ in turns(args.deadline, EVERY)):
+        return (
+            f"{fault}; start the others first: once they serve, its data are put aside and it "
+            "gets theirs"
+        )
     # The snapshots first: without them the logs left behind are damage, and not the reverse.
     stamp, to = time.strftime(STAMP), []
     for place in dict.fromkeys(places):
@@ -88,9 +86,8 @@ def _left_out(args: argparse.Namespace, others: list[str]) -> str:
     record = places.record()
     mine = record.voters if record is not None and args.id in record.voters else ()
     partners = {voter for voter in mine if voter != args.id}
-    deadline = time.monotonic() + min(args.deadline, LEFT_OUT)
     where = "another"
-    while True:
+    for _ in turns(min(args.deadline, LEFT_OUT), EVERY):
         serving = ensemble.serving(others, QUICK)
         without = {at: of for at, of in serving.items()
                    if args.id not in of and (not partners or partners - of)}  # fmt: skip
@@ -101,12 +98,10 @@ def _left_out(args: argparse.Namespace, others: list[str]) -> str:
                 ensemble.leave_out(places)
         elif not places.left_out.exists():
             return ""
-        if time.monotonic() >= deadline:
-            return (
-                f"since a last stand {where} serves without it; fab rejoin brings it back. Only "
-                f"where that ensemble is gone for good: rm {places.left_out}"
-            )
-        time.sleep(EVERY)
+    return (
+        f"since a last stand {where} serves without it; fab rejoin brings it back. Only "
+        f"where that ensemble is gone for good: rm {places.left_out}"
+    )
 
 
 def quorum(others: list[str]) -> bool:

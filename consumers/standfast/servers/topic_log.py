@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from standfast.errors import Failure
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Message, TopicPartition
@@ -27,16 +28,13 @@ def partitions(consumer: Consumer, topic: str, seconds: float = ANSWER) -> list[
     """
     from confluent_kafka import KafkaError, KafkaException
 
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in turns(seconds, PAUSE):
         found = consumer.list_topics(topic, timeout=ANSWER).topics[topic]
         if found.error is None and found.partitions:
             return sorted(found.partitions)
-        if time.monotonic() > deadline:
-            raise KafkaException(
-                found.error or KafkaError(KafkaError.UNKNOWN_TOPIC_OR_PART, "no broker knows it")
-            )
-        time.sleep(PAUSE)
+    raise KafkaException(
+        found.error or KafkaError(KafkaError.UNKNOWN_TOPIC_OR_PART, "no broker knows it")
+    )
 
 
 def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> dict[int, int]:

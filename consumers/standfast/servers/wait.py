@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from standfast.errors import Failure, UserError
 from standfast.servers import local, questions
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     import argparse
@@ -52,7 +53,7 @@ def run(args: argparse.Namespace) -> int:
 def wait_until(look: Callable[[float], str], server: Server, deadline: float) -> None:
     """Call `look(timeout)` until it lacks nothing; Failure after `deadline` seconds."""
     end = time.monotonic() + deadline
-    while True:
+    for _ in turns(deadline, PAUSE):
         left = end - time.monotonic()
         try:
             lacks = look(min(PATIENCE, max(left, PAUSE)))
@@ -60,13 +61,11 @@ def wait_until(look: Callable[[float], str], server: Server, deadline: float) ->
             lacks = str(error)
         if not lacks:
             return
-        if time.monotonic() + PAUSE > end:
-            raise Failure(
-                f"{server.kind} on {server.address}",
-                f"waited {deadline:g} s for it to serve, last seen: {lacks}; "
-                f"look at: journalctl -u {server.unit}",
-            )
-        time.sleep(PAUSE)
+    raise Failure(
+        f"{server.kind} on {server.address}",
+        f"waited {deadline:g} s for it to serve, last seen: {lacks}; "
+        f"look at: journalctl -u {server.unit}",
+    )
 
 
 def lacking(server: Server, all_brokers: bool, timeout: float) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from standfast.errors import Failure
+from standfast.supervision import turns
 
 T = TypeVar("T")
 PAUSE = 0.2  # seconds between two looks
@@ -18,10 +19,9 @@ class Unavailable(Failure):
 
 def answer(ask: Callable[[], T], end: float) -> T:
     """What `ask` returns. Raises Unavailable where it still does so at `end` (monotonic)."""
-    while True:
+    for _ in turns(end - time.monotonic(), PAUSE):
         try:
             return ask()
-        except Unavailable:
-            if time.monotonic() > end:
-                raise
-        time.sleep(PAUSE)
+        except Unavailable as error:
+            last = error
+    raise last

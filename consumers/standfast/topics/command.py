@@ -27,6 +27,7 @@ from confluent_kafka.admin import (
 
 from standfast import clients
 from standfast.errors import Failure
+from standfast.supervision import turns
 from standfast.topics import rights
 from standfast.topics.again import PAUSE, Unavailable, answer
 from standfast.topics.plan import (
@@ -188,7 +189,7 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
     """Wait until the changes are visible and the topics whole; Failure at `end` (monotonic)."""
     began = time.monotonic()
     names = {change.topic for change in changes}
-    while True:
+    for _ in turns(end - began, PAUSE):
         try:
             lacks = [change.sentence for change in differences(desired, look(admin, desired))]
             for name, topic in _cluster(admin, desired).topics.items():
@@ -198,14 +199,11 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
             lacks = [str(error)]
         if not lacks:
             return
-        if time.monotonic() + PAUSE > end:
-            waited = time.monotonic() - began
-            raise Failure(
-                "topics",
-                f"waited {waited:.0f} s for a leader and all replicas in sync, last seen: "
-                f"{lacks[0]}; look at: journalctl -u kafka.service on the brokers that lack",
-            )
-        time.sleep(PAUSE)
+    raise Failure(
+        "topics",
+        f"waited {time.monotonic() - began:.0f} s for a leader and all replicas in sync, last "
+        f"seen: {lacks[0]}; look at: journalctl -u kafka.service on the brokers that lack",
+    )
 
 
 def unsettled(name: str, partitions: Mapping[int, Any]) -> list[str]:

@@ -11,6 +11,7 @@ from standfast import textfile
 from standfast.errors import Failure
 from standfast.servers import grants, passwords, quotas
 from standfast.servers.ask_kafka import words
+from standfast.supervision import turns
 from standfast.topics.again import PAUSE, Unavailable, answer
 from standfast.topics.plan import Change, Desired, not_allowed, not_known, not_limited
 
@@ -64,15 +65,12 @@ def give_passwords(admin: AdminClient, path: Path, end: float) -> None:
     Failure at `end` (monotonic).
     """
     wanted = textfile.toml(path)["passwords"]
-    while True:
+    for _ in turns(end - time.monotonic(), PAUSE):
         try:
-            passwords.give(admin, wanted, PATIENCE)
-            return
+            return passwords.give(admin, wanted, PATIENCE)
         except (KafkaException, TimeoutError) as error:
-            if time.monotonic() > end:
-                what = f"their passwords cannot be set: {words(error)}"
-                raise Failure(", ".join(wanted), what) from error
-        time.sleep(PAUSE)
+            last = error
+    raise Failure(", ".join(wanted), f"their passwords cannot be set: {words(last)}") from last
 
 
 def _there(admin: AdminClient, desired: Desired) -> tuple[list[Grant], list[Quota]]:

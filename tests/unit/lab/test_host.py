@@ -27,7 +27,7 @@ def test_a_group_whose_last_process_is_not_gone_yet_is_waited_for(
 ) -> None:
     process = roots["cgroup2"] / "lab/one/payload/process"
     process.touch()
-    monkeypatch.setattr("lab.shell.time.sleep", lambda _: process.unlink())
+    monkeypatch.setattr("time.sleep", lambda _: process.unlink())
     host.remove_group(roots["cgroup2"] / "lab")
     assert [list(root.iterdir()) for root in roots.values()] == [[], []]
     host.remove_group(roots["cgroup2"] / "lab")  # where there is none, nothing happens

@@ -2,9 +2,11 @@
 
 import socket
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from standfast import supervision
 from standfast.supervision import Sparing, Starts, Watchdog, notify
 
 
@@ -56,3 +58,13 @@ def test_what_repeats_is_said_once_and_a_change_at_once() -> None:
     assert sparing.now("sink", "full")
     sparing.over("sink")
     assert sparing.now("sink", "full")
+
+
+@pytest.mark.parametrize(("seconds", "times"), [(-1, [0]), (0, [0]), (5, [0, 2, 4, 6])])
+def test_a_wait_has_a_turn_at_once_and_one_after_its_deadline(
+    seconds: float, times: list[float], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    slept: list[float] = []
+    clock = SimpleNamespace(monotonic=lambda: sum(slept), sleep=slept.append)
+    monkeypatch.setattr(supervision, "time", clock)
+    assert [sum(slept) for _ in supervision.turns(seconds, every=2)] == times

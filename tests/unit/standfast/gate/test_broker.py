@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from standfast import clients
+from standfast import clients, supervision
 from standfast.gate import broker
 from standfast.on_disk.copies import CLEAN
 from standfast.servers import registered
@@ -136,6 +136,7 @@ def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Hosts:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     made = Clock()
     monkeypatch.setattr(broker, "time", made)
+    monkeypatch.setattr(supervision, "time", made)
     return made
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from standfast import supervision
 from standfast.ensemble import ensemble
 from standfast.errors import Failure
 from standfast.gate import voter
@@ -61,7 +62,7 @@ def test_a_quorum_is_a_leader_and_a_majority_of_all_voters(
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     made = Clock()
-    monkeypatch.setattr(voter, "time", made)
+    monkeypatch.setattr(supervision, "time", made)
     return made
 
 

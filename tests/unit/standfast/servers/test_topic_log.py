@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 
+from standfast import supervision
 from standfast.errors import Failure
 from standfast.servers import topic_log
 from standfast.servers.topic_log import READING, Stretch, TopicLog
@@ -120,6 +121,7 @@ class Broker:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     made = Clock()
     monkeypatch.setattr(topic_log, "time", made)
+    monkeypatch.setattr(supervision, "time", made)
     return made
 
 
