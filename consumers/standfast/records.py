@@ -12,7 +12,7 @@ from struct import Struct
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator
 
     from confluent_kafka import Message
 
@@ -158,17 +158,9 @@ def unfit(record: Record, max_bytes: int, form: str | None) -> str | None:
 
 def dead_letter_headers(record: Record, reason: str) -> Headers:
     """The original headers, and ahead of them why and from where the record comes."""
-    said: Sequence[tuple[str, object]] = (
-        ("reason", reason),
-        ("topic", record.topic),
-        ("topic-id", record.topic_id),
-        ("partition", record.partition),
-        ("offset", record.offset),
-        ("timestamp", record.timestamp_ms),
-    )
-    return [(f"standfast-dead-{name}", str(value).encode()) for name, value in said] + [
-        *record.headers
-    ]
+    place = (record.topic, record.topic_id, record.partition, record.offset)
+    said = zip(LETTER, (reason, *place, record.timestamp_ms), strict=True)
+    return [*((name, str(value).encode()) for name, value in said), *record.headers]
 
 
 def unburied(letter: Record) -> Record | None:

@@ -26,7 +26,7 @@ from standfast.alert.journal import FOLLOW, Journal
 from standfast.alert.send import Attempt, Receiver, post
 from standfast.errors import UserError
 from standfast.metrics.text import publish, sample
-from standfast.supervision import Sparing, Stop, Watchdog, say
+from standfast.supervision import HOUR, Sparing, Stop, Watchdog, say
 
 if TYPE_CHECKING:
     import argparse
@@ -75,7 +75,7 @@ class Alert:
         self._to = Receiver(config.cluster, config.host, config.command, poster)
         self._tells = bool(config.command or config.webhook)
         self._follow = follow
-        self._saying = Sparing(decide.HOUR)
+        self._saying = Sparing(HOUR)
         self.book = self._read()
         self._not_before: dict[str, float] = {}  # Unix seconds, by cause that could not be told
         self._tries: dict[str, int] = {}
@@ -187,7 +187,7 @@ class Alert:
         except (OSError, UserError, ValueError, KeyError, TypeError, AttributeError) as error:
             what = f"alert: {self._path} is not whole ({error})"
             say(f"{what}: alarms of the last hour are handed on again", 4)
-            return Book(since=time.time() - decide.HOUR)
+            return Book(since=time.time() - HOUR)
 
     def _save(self) -> None:
         try:

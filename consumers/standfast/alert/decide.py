@@ -18,8 +18,8 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from standfast import textfile
+from standfast.supervision import HOUR
 
-HOUR = 3600.0
 KEPT = 24 * HOUR  # so long a cause that is over is remembered
 STANDS = HOUR + 300  # a state that lasts is repeated within so many seconds
 MOST = 100  # causes that are told apart; beyond them all are one
@@ -67,7 +67,7 @@ class Cause:
         """With one line more."""
         known = replace(self, sentence=line.sentence, at=line.at, unit=line.unit, over=line.over)
         if line.over:
-            return replace(known, waiting=0)  # whoever does not know that it began need not
+            return replace(known, waiting=0)  # who missed its beginning needs no word
         begins = self.over or not self.began
         return replace(
             known,

@@ -18,14 +18,14 @@ ANSWER = 10.0  # seconds for one attempt
 
 
 def scratch() -> BinaryIO:
-    """A file in memory: that the disk is full must be told as well."""
+    """A file in memory, so that an alarm can be handed on while the disk is full."""
     return os.fdopen(os.memfd_create("alert"), "w+b")
 
 
 @dataclass(frozen=True)
 class Receiver:
-    """Whom to tell what of: `command` is a program with its arguments, or else `poster` is one
-    that sends its standard input to the webhook.
+    """Who is told of the alarms of `host` in `cluster`. `command` is the user's program with its
+    arguments. Where it is empty, `poster` runs: it sends its standard input to the webhook.
     """
 
     cluster: str

@@ -12,6 +12,7 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -108,7 +109,7 @@ def run(args: argparse.Namespace) -> int:
 
 @dataclass(frozen=True)
 class Topic:
-    """What is read of: with its id, whether it is compacted, and up to which time (Unix ms)."""
+    """A topic that is audited. `until` is up to when it is read (Unix ms), None for all of it."""
 
     name: str
     id: str
@@ -128,14 +129,11 @@ def audited(
         spans = _spans(consumer, name, since, until)
         patience = time.monotonic() + TRANSACTION
         # The sink is looked at after the positions: what is below them is stored by then.
-        sink = config.open_sink(create=False)
-        try:
+        with closing(config.open_sink(create=False)) as sink:
             for number, span in spans.items():
                 found = _partition(consumer, sink, topic, number, span)
                 found["open"] = opened(consumer, peek, topic, number, span.end, patience)
                 yield found
-        finally:
-            sink.close()
     except KafkaException as error:
         raise Failure("kafka", f"{name} cannot be read: {error.args[0].str()}") from error
     except Unavailable as error:
@@ -247,11 +245,11 @@ def highest(sink: Sink, topic_id: str, number: int, first: int) -> int | None:
 def opened(
     consumer: Consumer, peek: Consumer, topic: Topic, number: int, end: int, patience: float
 ) -> dict[str, Any] | None:
-    """The open transaction that ends the reading of a partition at `end`, None where there is none:
-    its first offset, when (Unix ms) that was stored, and how many offsets it keeps from readers.
+    """The open transaction that stops readers of a partition at `end`; None where there is none.
 
-    One that ends before `patience` (time.monotonic()) is as good as none. `consumer` reads what is
-    committed, `peek` everything.
+    Returns {"offset": its first one, "since": when that was stored (Unix ms), "behind": how many
+    offsets it keeps from readers}. One that ends before `patience` (time.monotonic()) counts as
+    none. `consumer` reads what is committed, `peek` reads everything.
     """
     from confluent_kafka import TopicPartition
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
@@ -105,15 +105,12 @@ def refill(config: Config, wanted: Wanted, rate: float = 0.0) -> Done:
     """Bring these offsets into the sink. Raises Failure where the brokers or it do not answer."""
     sink = config.open_sink()
     into = Into(config, sink, rate)
-    with log_of(config) as consumer:
-        try:
-            for topic, partitions in wanted.items():
-                its_id = topic_id(config.bootstrap, topic)
-                for number, offsets in partitions.items():
-                    if gone := from_log(consumer, into, (its_id, topic, number), offsets):
-                        into.done.gone[f"{topic}/{number}"] = gone
-        finally:
-            sink.close()
+    with log_of(config) as consumer, closing(sink):
+        for topic, partitions in wanted.items():
+            its_id = topic_id(config.bootstrap, topic)
+            for number, offsets in partitions.items():
+                if gone := from_log(consumer, into, (its_id, topic, number), offsets):
+                    into.done.gone[f"{topic}/{number}"] = gone
     return into.done
 
 

@@ -7,6 +7,7 @@ record takes it out of the dead letters: run again, it goes on.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from standfast.audit.refill import Done, Into, batches, from_log, log_of
@@ -31,13 +32,10 @@ def letters(config: Config, topic: str = "", least: int = 0) -> dict[Place, Rang
     that the dead-letter topic has whole.
     """
     found: dict[Place, Ranges] = {}
-    sink = config.open_sink(create=False)
-    try:
+    with closing(config.open_sink(create=False)) as sink:
         for topic_id, name, partition, offset, whole in sink.rows(LETTERS):
             if topic in ("", name) and whole >= least:
                 found.setdefault((topic_id, name, partition), Ranges()).add_next(offset)
-    finally:
-        sink.close()
     return found
 
 
@@ -49,23 +47,20 @@ def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
     """
     sink = config.open_sink()
     into = Into(config, sink, rate, back=True)
-    with log_of(config) as consumer:
-        try:
-            ids: dict[str, str] = {}
-            deleted: dict[Place, Ranges] = {}
-            for place, offsets in letters(config, topic).items():
-                its_id, name, _ = place
-                if name in config.topics and name not in ids:
-                    ids[name] = topic_id(config.bootstrap, name)
-                there = ids.get(name) == its_id  # else it was made anew since, or is not read now
-                if left := from_log(consumer, into, place, offsets) if there else offsets:
-                    deleted[place] = left
-            whole = letters(config, topic, least=1) if deleted else {}
-            if wanted := {p: of & whole[p] for p, of in deleted.items() if p in whole}:
-                for batch in batches(_buried(consumer, config.dead_letter, wanted)):
-                    into.take(batch)
-        finally:
-            sink.close()
+    with log_of(config) as consumer, closing(sink):
+        ids: dict[str, str] = {}
+        deleted: dict[Place, Ranges] = {}
+        for place, offsets in letters(config, topic).items():
+            its_id, name, _ = place
+            if name in config.topics and name not in ids:
+                ids[name] = topic_id(config.bootstrap, name)
+            there = ids.get(name) == its_id  # else it was made anew since, or is not read now
+            if left := from_log(consumer, into, place, offsets) if there else offsets:
+                deleted[place] = left
+        whole = letters(config, topic, least=1) if deleted else {}
+        if wanted := {p: of & whole[p] for p, of in deleted.items() if p in whole}:
+            for batch in batches(_buried(consumer, config.dead_letter, wanted)):
+                into.take(batch)
     return into.done
 
 

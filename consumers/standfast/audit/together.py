@@ -27,14 +27,17 @@ class Opened:
 
 @dataclass(frozen=True)
 class Partition:
-    """Offsets of one partition. `missing`: in the log, below what the group has committed, and in
-    no sink and no dead letter; `waiting`: the same above it; `changed`: a sink holds another
-    content; `stray`: a sink holds what the log does not; `several`: two hosts hold it, as after a
-    takeover. `first`: where the log begins; `gone`: what it deleted and no sink had, all above the
-    highest offset that one holds. Where no sink holds anything so old, none is known.
+    """What the hosts' audits say of one partition. All Ranges are offsets.
 
-    `dead`: dead letters that no sink holds by now, `reasons`: the same by the kind of their reason;
-    `cut`: those that only the log has whole, and the dead-letter topic not.
+    `first`: where the log begins.
+    `missing`: in the log, below the group's position, and in no sink and no dead letter.
+    `waiting`: the same, at or above the group's position.
+    `changed`: a sink holds another content. `stray`: a sink holds what the log does not.
+    `several`: two hosts hold it, as after a takeover.
+    `gone`: the log deleted it, and it lies above the highest older offset that a sink holds. It is
+    empty where no sink holds anything so old.
+    `dead`: dead letters that no sink holds by now. `reasons`: the same, by the kind of reason.
+    `cut`: dead letters that the log has whole, and the dead-letter topic does not.
     """
 
     topic: str

@@ -43,12 +43,9 @@ class Total:
     """The union of tallies."""
 
     partitions: dict[Place, Ranges] = field(default_factory=dict)
-    topics: dict[str, str] = field(default_factory=dict)  # topic id to name
-    dead: dict[Place, Ranges] = field(default_factory=dict)
     feeds: dict[Stream, FeedTotal] = field(default_factory=dict)
     held_by_two: int = 0  # records that more than one host holds, by key
     conflicts: int = 0
-    newest_stored_at: int | None = None
 
     @property
     def records(self) -> int:
@@ -63,17 +60,12 @@ def union(tallies: Iterable[Mapping[str, Any]]) -> Total:
     for one in tallies:
         for p in one["partitions"]:
             place = p["topic_id"], p["partition"]
-            total.topics[p["topic_id"]] = p["topic"]
             mine, theirs = Ranges(p["offsets"]), total.partitions.get(place, Ranges())
             shared[place] = shared.get(place, Ranges()) | (mine & theirs)
             total.partitions[place] = mine | theirs
-            total.dead[place] = total.dead.get(place, Ranges()) | Ranges(p["dead_letters"])
             total.conflicts += len(Ranges(p["conflicts"]))
         for f in one["feeds"]:
             _add_feed(total.feeds.setdefault((f["feed"], f["topic"]), FeedTotal()), f)
-        newest = one["newest_stored_at"]
-        if newest is not None:
-            total.newest_stored_at = max(newest, total.newest_stored_at or newest)
     total.held_by_two = sum(map(len, shared.values()))
     return total
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from standfast.servers import questions
-from standfast.servers.answer import Answer
+from standfast.servers.answer import Answer, compact_array, compact_text
 from standfast.sinks.base import Unavailable
 from standfast.supervision import alarm, turns
 
@@ -19,6 +19,7 @@ LOOK_SECONDS = 1.0  # how often the controller is asked …
 HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not come
 ANSWER_SECONDS = 1.0
 PATIENCE_SECONDS = 0.5  # what a controller that dies holds up, once
+ONCE_SECONDS = 10.0  # how long a command waits that asks once
 METADATA = 3  # the protocol's number of this question
 
 
@@ -43,9 +44,7 @@ class TopicIds:
         self._changed: dict[str, str] = {}
 
     def doubt(self) -> None:
-        """Say that a topic may have been made anew: from now on `of` waits for a new answer. This
-        does not wait.
-        """
+        """Note that a topic may have been made anew: `of` then waits for a new answer."""
         self._wanted = time.monotonic()
         self._look()
 
@@ -109,10 +108,10 @@ class TopicIds:
             self._changed[topic] = found
 
 
-def topic_id(bootstrap: Sequence[str], topic: str, seconds: float = 10.0) -> str:
+def topic_id(bootstrap: Sequence[str], topic: str) -> str:
     """The id of one topic, asked for once. Raises Unavailable where no broker tells it in time."""
     ids = TopicIds(bootstrap, [topic])
-    for _ in turns(seconds, 0):  # `of` waits by itself
+    for _ in turns(ONCE_SECONDS, 0):  # `of` waits by itself
         try:
             return ids.of(topic)
         except Unavailable as error:
@@ -127,9 +126,9 @@ def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str,
     librdkafka sends this question to the controller alone. While that is away, it connects some
     thousand times a second, until the question's time-out.
     """
-    asked = [bytes(16) + _count(len(topic)) + topic.encode() + b"\0" for topic in topics]
+    asked = compact_array(bytes(16) + compact_text(topic) + b"\0" for topic in topics)
     # Tagged fields end the header; no topic is to be made, and nobody asks who may do what.
-    content = b"\0" + _count(len(asked)) + b"".join(asked) + b"\0\0\0"
+    content = b"\0" + asked + b"\0\0\0"
     return parse(kept.kafka_answer(address, METADATA, 12, content, ANSWER_SECONDS))
 
 
@@ -160,11 +159,3 @@ def parse(answer: bytes) -> tuple[str, dict[str, str]]:
         if not error:
             ids[name] = str(uuid)
     return controller, ids
-
-
-def _count(items: int) -> bytes:
-    """How many items or bytes follow, in the compact form: one more, seven bits a byte."""
-    left, found = items + 1, b""
-    while left > 127:
-        left, found = left >> 7, found + bytes([left & 127 | 128])
-    return found + bytes([left])

@@ -50,9 +50,9 @@ def run(args: argparse.Namespace) -> int:
 def attempt(
     open_sink: Callable[..., Sink], connect: Mapping[str, object], keep: bool = True
 ) -> str:
-    """How the sink is; `keep` false: tables that it lacks are made, and taken back.
+    """Try a sink, and return a sentence that says what it takes. Raises Failure with the remedy.
 
-    Raises Failure with what to do.
+    Tables that it lacks are made. With `keep` false they are taken back again.
     """
     name = open_sink().name
     try:

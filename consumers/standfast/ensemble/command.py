@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING
 
 from standfast import textfile
 from standfast.ensemble import ensemble
-from standfast.ensemble.ensemble import PROPERTIES, RECORD, STAMP, Places, Record, voter
+from standfast.ensemble.ensemble import PROPERTIES, RECORD, Places, Record, voter
 from standfast.errors import Failure, UserError
-from standfast.on_disk.aside import put_aside
+from standfast.on_disk.aside import STAMP, put_aside
 
 if TYPE_CHECKING:
     import argparse
@@ -94,9 +94,9 @@ def narrow(places: Places, record: Record) -> None:
     if there is None or there.since != record.since:
         _systemctl("stop", UNIT)
         _say(f"ensemble: its data were copied to {_copy(places) or 'nowhere: there are none'}")
-    textfile.write(places.narrowed / PROPERTIES, narrowed(places, record))
-    textfile.write(places.narrowed / RECORD, record.dump())
     properties = places.narrowed / PROPERTIES
+    textfile.write(properties, narrowed(places, record))
+    textfile.write(places.narrowed / RECORD, record.dump())
     textfile.write(
         places.dropin,
         f"# Put here by `fab last-stand`, taken away by `fab rejoin`: {places.narrowed / RECORD}\n"
@@ -113,7 +113,7 @@ def narrowed(places: Places, record: Record) -> str:
     """The voter's settings file with the record's voters alone."""
     lines = (places.set / PROPERTIES).read_text(encoding="utf-8").splitlines()
     out = [f"server.{n}=" for n in _numbers(places.settings()) - set(record.voters)]
-    kept = [line for line in lines if not line.startswith(tuple(out))] if out else lines
+    kept = [line for line in lines if not line.startswith(tuple(out))]
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(record.since))
     head = [
         f"# A last stand since {since}, by {record.by}: the voters that are left, alone.",

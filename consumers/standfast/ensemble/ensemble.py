@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
 PROPERTIES = "zookeeper.properties"
 RECORD = "record.json"
-STAMP = "%Y%m%dT%H%M%S"
 ANSWER = 2.0  # seconds for a voter's answer
 HEARD = 1.0  # seconds for a machine to answer or refuse at a port
 
@@ -75,8 +74,8 @@ class Places:
 
     @property
     def left_out(self) -> Path:
-        """Is there from when a voter was left out until it is brought back: nobody may have to be
-        in reach to keep it from starting.
+        """A file that keeps this voter from starting, also while no other voter is in reach. It
+        exists from when the voter was left out until it is brought back.
         """
         return self.home / "left-out"
 

@@ -60,7 +60,7 @@ class Pauses:
         return 0.0
 
     def summary(self) -> dict[str, object]:
-        """For --json: seconds, and milliseconds where the name says so."""
+        """For --summary: seconds, and milliseconds where the name says so."""
         return {
             "longest_pause_s": round(self.longest, 3),
             "longest_pause_by_partition_s": {

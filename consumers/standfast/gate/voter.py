@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast.ensemble import ensemble
-from standfast.ensemble.ensemble import STAMP
 from standfast.gate import held
 from standfast.on_disk import zookeeper
-from standfast.on_disk.aside import put_aside
+from standfast.on_disk.aside import STAMP, put_aside
 from standfast.servers import questions
 from standfast.supervision import say, turns
 
@@ -57,7 +56,7 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
 def _refilled(
     args: argparse.Namespace, home: Path, others: list[str], places: list[Path], fault: str
 ) -> str:
-    """Put damaged data aside, once the others serve without them; why not, where they do not."""
+    """Put damaged data aside once the others serve. Returns why the voter must not start, or ""."""
     say(f"gate: {fault}: waits until the others serve without it", 4)
     # The deadline counts from here: reading the data may have taken long.
     if not any(quorum(others) for _ in turns(args.deadline, EVERY)):
@@ -76,11 +75,13 @@ def _refilled(
 
 
 def _left_out(args: argparse.Namespace, others: list[str]) -> str:
-    """Why not, where the others serve without this voter, on purpose: its data are from before
-    that, and with other such voters it would be an ensemble of its own, beside theirs. Those that
-    take it in serve with all the others of its record already; a later last stand does not.
+    """Why the voter must not start where a last stand left it out; "" where none did.
 
-    It is noted on the disk: the one that serves may be away for a moment, or off.
+    Its data are from before that last stand. With other such voters it would form a second
+    ensemble. Voters that take it back serve with all its partners of the record already; those of
+    a later last stand do not.
+
+    The finding is noted on the disk, since the voter that serves may be away at the next start.
     """
     places = ensemble.Places()
     record = places.record()

@@ -8,9 +8,8 @@ own tools write them with ZooKeeper: the content of /config/topics/NAME, and a n
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
-from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from standfast.guardian.decide import Action, Record, Sight, Topic, changed
@@ -72,7 +71,7 @@ class Registry:
             if self._record is None:
                 folder = RECORD.rpartition("/")[0]
                 self._client.ensure_path_async(folder).get(timeout=PATIENCE)
-            chunks = _chunks(changes) or [[]]
+            chunks = [changes[at : at + CHUNK] for at in range(0, len(changes), CHUNK)] or [[]]
             for number, chunk in enumerate(chunks):
                 transaction = self._client.transaction()
                 if action.do == "lower" and action.record is not None:
@@ -145,15 +144,6 @@ class Registry:
             replicas = [tuple(map(int, plan[str(number)])) for number in numbers]
             found[name] = Topic(own, [states[number].isr for number in numbers], replicas)
         return found
-
-
-def _chunks(changes: list[Any]) -> list[list[Any]]:
-    def parts() -> Iterator[list[Any]]:
-        rest = iter(changes)
-        while part := list(islice(rest, CHUNK)):
-            yield part
-
-    return list(parts())
 
 
 def _words(error: BaseException) -> str:

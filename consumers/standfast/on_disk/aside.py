@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 from pathlib import Path
 
+STAMP = "%Y%m%dT%H%M%S"  # for time.strftime: names a folder of what was put aside
+
 
 def put_aside(path: Path, aside: Path, name: str) -> Path:
     """Move a file or a folder into `aside`/`name`; returns the folder that it is in now.

@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from standfast.on_disk.aside import put_aside
+from standfast.on_disk.aside import STAMP, put_aside
 from standfast.on_disk.content import WINDOW, Content
 from standfast.on_disk.layout import DATA
 from standfast.on_disk.segments import Damaged, batches, checkpoint, end_of, segments
@@ -116,8 +116,10 @@ class Data:
         return None
 
     def _new(self, partition: str) -> bool:
-        """Whether its topic was made in the moment of a power cut. Had a record been acknowledged,
-        or a checkpoint been written since, then its directory were on the disk.
+        """Whether the partition's topic was made just before a power cut: no checkpoint names it.
+
+        Its directory may be missing then. An acknowledged record, or a later checkpoint, would have
+        put the directory on the disk.
         """
         return all(at and partition not in at for at in (self._high, self._flushed))
 
@@ -181,7 +183,7 @@ class Data:
         (self.folder / CLEAN).unlink(missing_ok=True)
         if fault.since is None:
             return f"{fault}: what is missing is fetched from its leader"
-        name, moved, to = time.strftime("%Y%m%dT%H%M%S"), 0, aside
+        name, moved, to = time.strftime(STAMP), 0, aside
         # First, since the disk may be full: without it a copy that leads would lack this part.
         whole = _whole(fault.since, fault.position) if fault.position else None
         files = [path for path in fault.since.parent.iterdir() if path.is_file()]

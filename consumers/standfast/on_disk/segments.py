@@ -154,11 +154,10 @@ def end_of(path: Path) -> int:
         for batch in batches(path, check=False, position=position):
             last = batch.last
     except Damaged:
-        if position:  # the index is bad as well, perhaps: read all of it
-            for batch in batches(path, check=False):
-                last = batch.last
-        else:
+        if not position:
             raise
+        for batch in batches(path, check=False):  # the index may be what is bad: read all of it
+            last = batch.last
     return last + 1
 
 

@@ -72,7 +72,7 @@ def give(admin: AdminClient, grants: Iterable[Grant], seconds: float) -> None:
 
 
 def _read(found: Any) -> Grant:
-    """What somebody else may have made is none of ours and must not look like one."""
+    """An ACL as a Grant. One that Standfast would not make gets words that match none of ours."""
     name, operation, who = found.name, found.operation.name.lower(), found.principal
     if found.resource_pattern_type.name != "LITERAL":
         name += ALIKE

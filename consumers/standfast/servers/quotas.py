@@ -62,8 +62,8 @@ def give(brokers: Sequence[str], quotas: Iterable[Quota], seconds: float) -> Non
 
 
 def _named(entity: list[tuple[str, str]]) -> str:
-    """What somebody else may have set, for a client's id or for all who have none of their own, is
-    none of ours and must not look like one.
+    """Whose quota it is. Somebody else may have set one for a client's id, or a default for all:
+    these get names that match no principal of ours.
     """
     if [kind for kind, _ in entity] == ["user"] and entity[0][1]:
         return USER + entity[0][1]

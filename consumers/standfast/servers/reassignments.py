@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from standfast.servers import questions
-from standfast.servers.answer import Answer, complain
+from standfast.servers.answer import Answer, compact_array, compact_text, complain
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
 ALTER, LIST, DESCRIBE_DISKS = 45, 46, 35  # the protocol's numbers of the requests
 DONE_ALREADY = 85  # NO_REASSIGNMENT_IN_PROGRESS: what is to be taken back has ended
@@ -52,9 +52,11 @@ def begin(brokers: Sequence[str], wanted: Mapping[Place, Sequence[int] | None]) 
     """
     topics: dict[str, list[bytes]] = {}
     for (topic, number), replicas in wanted.items():
-        of = b"\0" if replicas is None else _array(struct.pack(">i", b) for b in replicas)
+        of = b"\0" if replicas is None else compact_array(struct.pack(">i", b) for b in replicas)
         topics.setdefault(topic, []).append(struct.pack(">i", number) + of + TAGS)
-    asked = _array(_text(topic) + _array(of) + TAGS for topic, of in topics.items())
+    asked = compact_array(
+        compact_text(topic) + compact_array(of) + TAGS for topic, of in topics.items()
+    )
     read = _controller(brokers, ALTER, struct.pack(">i", int(1000 * SECONDS)) + asked + TAGS)
     for _ in range(read.compact_count()):
         topic = read.compact_text()
@@ -123,20 +125,3 @@ def _controller(brokers: Sequence[str], kind: int, content: bytes) -> Answer:
 
 def _numbers(read: Answer) -> tuple[int, ...]:
     return tuple(read.number("i") for _ in range(read.compact_count()))
-
-
-def _array(items: Iterable[bytes]) -> bytes:
-    found = list(items)
-    return _count(len(found)) + b"".join(found)
-
-
-def _text(content: str) -> bytes:
-    return _count(len(content.encode())) + content.encode()
-
-
-def _count(of: int) -> bytes:
-    """How many items or bytes follow, in the protocol's compact form: one more, 7 bits a byte."""
-    of, found = of + 1, b""
-    while of > 127:
-        found, of = found + bytes([of & 127 | 128]), of >> 7
-    return found + bytes([of])

@@ -155,8 +155,10 @@ class Sink(ABC):
         return self._transaction(lambda: {r.id for r in batch if self._execute(schema.DEAD, r.id)})
 
     def takes(self, like: Record) -> bool:
-        """Whether the sink would take what it holds already, if it came now, at the time of `like`:
-        that tells a record that is at fault from tables that take none. Raises Unavailable.
+        """Whether the sink takes any record at all. Stores nothing. Raises Unavailable.
+
+        It tries a record that it holds already, with the topic and the times of `like`. If that is
+        refused too, the tables are at fault and `like` is not.
         """
 
         def work() -> bool:
@@ -174,6 +176,14 @@ class Sink(ABC):
             return self._transaction(work)
         except Refused:
             return False
+
+    def _make_tables(self, typed: Callable[[str], str]) -> None:
+        """The statements of `_make`, inside its transaction. `typed` fills in the column types."""
+        if not self._has_tables():
+            for statement in schema.TABLES:
+                self._execute(typed(statement), ())
+            self._execute(f"CREATE VIEW events AS {schema.EVENTS}", ())
+            self._execute("INSERT INTO standfast_schema VALUES (?)", (schema.VERSION,))
 
     def _version(self) -> int:
         """The version of the tables, 0 where there are none."""

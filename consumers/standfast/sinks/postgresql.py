@@ -113,11 +113,7 @@ class PostgresSink(Sink):
         assert self._connection is not None
         with self._connection.transaction():
             self._execute("SELECT pg_advisory_xact_lock(?)", (MAKE_TABLES_LOCK,))
-            if not self._has_tables():
-                for statement in schema.TABLES:
-                    self._execute(_typed(statement), ())
-                self._execute(f"CREATE VIEW events AS {schema.EVENTS}", ())
-                self._execute("INSERT INTO standfast_schema VALUES (?)", (schema.VERSION,))
+            self._make_tables(_typed)
 
     def rehearse(self) -> None:
         """Make the tables and take them back: is there the right to? Raises Unavailable."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
 
 from standfast.errors import UserError
@@ -69,11 +69,7 @@ class SqliteSink(Sink):
 
     def _make(self) -> None:
         self._begin()
-        if not self._has_tables():
-            for statement in schema.TABLES:
-                self._execute(_typed(statement), ())
-            self._execute(f"CREATE VIEW events AS {schema.EVENTS}", ())
-            self._execute("INSERT INTO standfast_schema VALUES (?)", (schema.VERSION,))
+        self._make_tables(_typed)
         self._commit()
 
     def _upgrade(self) -> None:
@@ -88,10 +84,8 @@ class SqliteSink(Sink):
         """See Sink."""
         connection, self._connection = self._connection, None
         if connection is not None:
-            try:
+            with suppress(sqlite3.Error):  # it is let go of all the same
                 connection.close()
-            except sqlite3.Error:
-                return  # it is let go of all the same
 
     def rows(self, query: str, parameters: Sequence[Any] = ()) -> Iterator[Row]:
         """See Sink."""

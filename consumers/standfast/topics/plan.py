@@ -61,12 +61,12 @@ class Actual:
 
 @dataclass(frozen=True)
 class Change:
-    """One difference; `kind` is create, partitions, setting, refused (cannot be altered), grant
-    (something is not allowed, or forbidden, yet: `topic` is a topic or a group then), quota or
-    password (`topic` is who has it).
+    """One difference between the list and the cluster.
 
-    `what` differs: of `partition`, None where it is the topic's; `why` that matters, and what to do
-    `instead`, are "" where there is nothing to say.
+    `kind`: create, partitions, setting, refused (it cannot be altered), grant, quota or password.
+    `topic`: for a grant a topic or a group; for a quota or a password, who has it.
+    `what` names what differs, in `partition`, or in the whole topic where that is None.
+    `why` says why it matters, `instead` what to do; both may be "".
     """
 
     topic: str

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from standfast.alert import decide
-from standfast.alert.decide import HOUR, MOST, REST, Book, Line, line_of, read, retry
+from standfast.alert.decide import MOST, REST, Book, Line, line_of, read, retry
+from standfast.supervision import HOUR
 
 START = 1_800_000_000.0
 

@@ -7,7 +7,7 @@ import struct
 import pytest
 
 from standfast.servers import questions, reassignments
-from standfast.servers.answer import CORRELATION
+from standfast.servers.answer import CORRELATION, compact_count
 from standfast.servers.questions import Metadata
 from standfast.servers.reassignments import ALTER, DESCRIBE_DISKS, LIST, Disk, Reassignment
 
@@ -104,6 +104,6 @@ def test_without_a_broker_there_is_no_controller(kafka: Kafka) -> None:
 
 
 def test_counts_are_written_in_the_compact_form() -> None:
-    assert reassignments._count(126) == b"\x7f"
-    assert reassignments._count(127) == b"\x80\x01"
-    assert reassignments._count(300) == b"\xad\x02"
+    assert compact_count(126) == b"\x7f"
+    assert compact_count(127) == b"\x80\x01"
+    assert compact_count(300) == b"\xad\x02"
