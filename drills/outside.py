@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-NETWORK = 0x40000000  # CLONE_NEWNET
+from lab.network import setns
+
 # This machine's own network. Imported before connect.begin() enters the lab's.
 _HOME = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 @contextmanager
@@ -26,6 +25,8 @@ def outside() -> Iterator[None]:
 
 
 def _enter(namespace: int) -> None:
-    if _libc.setns(namespace, NETWORK) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"cannot change the network namespace: {os.strerror(number)}")
+    try:
+        setns(namespace)
+    except OSError as error:
+        what = f"cannot change the network namespace: {error.strerror}"
+        raise OSError(error.errno, what) from None

@@ -9,7 +9,9 @@ import time
 from collections.abc import Sequence
 from dataclasses import asdict
 
+from lab.image import SUITES
 from lab.machine import Lab, LabError
+from lab.shell import Usage
 from lab.status import table
 
 COMMANDS = {
@@ -48,7 +50,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     for name, text in COMMANDS.items():
         command = commands.add_parser(name, help=text, description=text)
         if name == "up":
-            command.add_argument("--suite", help="bookworm or trixie (default: $SUITE)")
+            command.add_argument("--suite", help=f"{' or '.join(SUITES)} (default: $SUITE)")
         elif name in ("save", "restore"):
             command.add_argument("name", nargs="?", default="deployed", help="default: deployed")
         elif name == "status":
@@ -85,7 +87,7 @@ def _run(options: argparse.Namespace) -> int:
         case "exec":
             words = options.arguments[options.arguments[:1] == ["--"] :]
             if not words:
-                raise LabError("exec", "needs a command: `exec -- ping 198.18.0.11`", usage=True)
+                raise Usage("exec", "needs a command: `exec -- ping 198.18.0.11`")
             return subprocess.run(lab.command(*words), check=False).returncode
     names = getattr(options, "hosts", [])
     for name in names:

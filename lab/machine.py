@@ -17,7 +17,7 @@ from lab import host as hosts
 from lab import image, network, packages, require, saved, ssh, status, uplink
 from lab import plan as plans
 from lab.network import enter
-from lab.shell import LabError, Late, run, together, wait_until
+from lab.shell import LabError, Late, Usage, run, together, wait_until
 from lab.status import HostStatus
 
 __all__ = ["HostStatus", "Lab", "LabError", "Late", "enter"]
@@ -46,14 +46,12 @@ class Lab:
     def up(self, suite: str | None = None) -> None:
         """Bring every host up, bare if it is new; hosts that run are left alone.
 
-        `suite` is bookworm or trixie (default: $SUITE, then what the hosts are, then bookworm).
+        `suite` is one of image.SUITES (default: $SUITE, then what the hosts are, then the first).
         """
         require.everything(self.plan)
         wanted = suite or os.environ.get("SUITE")
         if wanted not in (None, *image.SUITES):
-            raise LabError(
-                "SUITE", f"must be {' or '.join(image.SUITES)}, is {wanted!r}", usage=True
-            )
+            raise Usage("SUITE", f"must be {' or '.join(image.SUITES)}, is {wanted!r}")
         with self._alone():
             self._own_folder()
             base = self._base(wanted)
@@ -121,21 +119,20 @@ class Lab:
         """Switch a host on and wait until it can be logged in to."""
         self.plan.machine(name)
         require.everything(self.plan)
-        if not network.exists(self.plan.title):
-            raise LabError(f"lab {self.plan.name}", "is not up: bring it up first")
+        self._must_be_up()
         self._ensure_running(name, self._recorded_base())
 
     def check(self) -> None:
         """LabError naming what this machine lacks for a lab."""
         require.everything(self.plan)
 
-    def power_off(self, name: str, seconds: float = 120) -> None:
+    def power_off(self, name: str) -> None:
         """Switch a host off in order, and wait until it is off."""
         self._running(name)
         if hosts.is_frozen(self.plan, name):
             raise LabError(f"lab {self.plan.name}: {name}", "is frozen: thaw it first")
         hosts.ask_to_power_off(self.plan, name)
-        hosts.wait_until_gone(self.plan, name, seconds)
+        hosts.wait_until_gone(self.plan, name, 120)
         ssh.hang_up(self.plan, name)
 
     def reboot(self, name: str) -> None:
@@ -148,23 +145,13 @@ class Lab:
 
         What they had written and not flushed survives, as it does in a crash of all processes.
         """
-        for name in names:
-            self._running(name)
-        for name in names:
-            network.set_link(self.plan, name, up=False)
-        for name in names:
-            hosts.end(self.plan, name)
+        self._unplug(names)
         self._bury(names)
 
     def cut(self, *names: str) -> None:
         """Cut the power of hosts at once: silent, and what was not flushed to disk is lost."""
-        for name in names:
-            self._running(name)
-        for name in names:
-            network.set_link(self.plan, name, up=False)
+        self._unplug(names)
         together([partial(hosts.cut_disk, self.plan, name) for name in names])
-        for name in names:
-            hosts.end(self.plan, name)
         self._bury(names)
 
     def replace(self, name: str) -> None:
@@ -200,8 +187,7 @@ class Lab:
 
     def link_down(self, name: str) -> None:
         """Pull a host's cable: nothing reaches it and nothing comes from it."""
-        self._running(name)
-        network.set_link(self.plan, name, up=False)
+        self._unplug([name])
 
     def link_up(self, name: str) -> None:
         """Put a host's cable back."""
@@ -219,8 +205,7 @@ class Lab:
 
     def command(self, *command: str) -> list[str]:
         """The program and arguments that run a command in the controller's namespace."""
-        if not network.exists(self.plan.title):
-            raise LabError(f"lab {self.plan.name}", "is not up: bring it up first")
+        self._must_be_up()
         return network.command_in(self.plan.title, *command)
 
     # --- how ---
@@ -231,10 +216,9 @@ class Lab:
     def _own_folder(self) -> None:
         owner = self.plan.folder / "lab"
         if owner.exists() and owner.read_text().strip() != self.plan.name:
-            raise LabError(
+            raise Usage(
                 str(self.plan.folder),
                 f"belongs to the lab {owner.read_text().strip()}: name another `ssh.config`",
-                usage=True,
             )
         owner.write_text(f"{self.plan.name}\n")
 
@@ -333,7 +317,21 @@ class Lab:
         if hosts.init(self.plan, name) is None:
             raise LabError(f"lab {self.plan.name}: {name}", "is not running")
 
+    def _must_be_up(self) -> None:
+        if not network.exists(self.plan.title):
+            raise LabError(f"lab {self.plan.name}", "is not up: bring it up first")
+
+    def _unplug(self, names: Sequence[str]) -> None:
+        """Pull the cables of these hosts: of all, or of none where one of them does not run."""
+        for name in names:
+            self._running(name)
+        for name in names:
+            network.set_link(self.plan, name, up=False)
+
     def _bury(self, names: Sequence[str]) -> None:
+        """Kill every process of these hosts, and wait until they are gone."""
+        for name in names:
+            hosts.end(self.plan, name)
         for name in names:
             hosts.wait_until_gone(self.plan, name)
             ssh.hang_up(self.plan, name)

@@ -16,7 +16,8 @@ CLONE_NEWNET = 0x40000000
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def _setns(fd: int) -> None:
+def setns(fd: int) -> None:
+    """Move the calling thread into the network namespace that is open as `fd`. Raises OSError."""
     if _libc.setns(fd, CLONE_NEWNET) != 0:
         error = ctypes.get_errno()
         raise OSError(error, os.strerror(error))
@@ -32,7 +33,7 @@ def enter(lab: str) -> None:
     except OSError:
         raise LabError(f"lab {lab}", "is not up: bring it up with `make lab-up`") from None
     try:
-        _setns(fd)
+        setns(fd)
     except OSError as error:
         raise LabError(f"lab {lab}", f"cannot enter it ({error.strerror}): run as root") from None
     finally:
@@ -44,11 +45,11 @@ def inside(namespace: str) -> Iterator[None]:
     """Run a block of this thread inside a network namespace."""
     with Path("/proc/thread-self/ns/net").open() as home:
         with (NAMESPACES / namespace).open() as there:
-            _setns(there.fileno())
+            setns(there.fileno())
         try:
             yield
         finally:
-            _setns(home.fileno())
+            setns(home.fileno())
 
 
 def command_in(namespace: str, *command: str) -> list[str]:

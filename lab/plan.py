@@ -8,7 +8,8 @@ from typing import Any
 
 import yaml
 
-from lab.shell import LabError
+from cluster.sizes import parse_size
+from lab.shell import Usage
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 CACHE = REPOSITORY / "build" / "cache"
@@ -18,7 +19,6 @@ RESERVED = ("lab", "image", "ssh", "forwarding", "bridge", "uplink", "lo", "all"
 # RFC 2544 sets 198.18.0.0/15 aside for test networks, so it is nobody's. The hosts live in its
 # first half; the second holds the pairs of addresses that lead from a lab to this machine.
 HOSTS_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")
-UNITS = {"": 1, "MB": 10**6, "GB": 10**9, "TB": 10**12, "MIB": 2**20, "GIB": 2**30, "TIB": 2**40}
 
 
 @dataclass(frozen=True)
@@ -94,15 +94,7 @@ class Plan:
             if machine.name == host:
                 return machine
         names = ", ".join(machine.name for machine in self.machines)
-        raise LabError(host, f"is no host of the lab {self.name}: it has {names}", usage=True)
-
-
-def parse_size(value: object) -> int:
-    """'2GB', '512 MiB' or a plain number of bytes, as bytes; ValueError where it is none."""
-    match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([a-zA-Z]*)", str(value).strip())
-    if not match or match[2].upper() not in UNITS:
-        raise ValueError(f"must be a size such as 2GB, is {value!r}")
-    return int(float(match[1]) * UNITS[match[2].upper()])
+        raise Usage(host, f"is no host of the lab {self.name}: it has {names}")
 
 
 def load(path: str | Path) -> Plan:
@@ -111,39 +103,33 @@ def load(path: str | Path) -> Plan:
     try:
         inventory = yaml.safe_load(Path(path).read_text())
     except FileNotFoundError:
-        raise LabError(source, "no such file: name an inventory that exists", usage=True) from None
+        raise Usage(source, "no such file: name an inventory that exists") from None
     except (OSError, UnicodeDecodeError) as error:
-        raise LabError(source, f"cannot be read: {error}", usage=True) from None
+        raise Usage(source, f"cannot be read: {error}") from None
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         where = f"line {mark.line + 1}" if mark else "somewhere"
         problem = getattr(error, "problem", None) or "no valid YAML"
-        raise LabError(source, f"is not YAML ({where}: {problem})", usage=True) from None
+        raise Usage(source, f"is not YAML ({where}: {problem})") from None
     if not isinstance(inventory, dict):
-        raise LabError(source, "must be a YAML mapping, with `lab:` and `hosts:`", usage=True)
+        raise Usage(source, "must be a YAML mapping, with `lab:` and `hosts:`")
     return _plan(inventory, source)
 
 
 def _plan(inventory: dict[str, Any], source: str) -> Plan:
     name = inventory.get("lab")
     if name is None:
-        raise LabError(
-            source, "has no `lab:`, so its hosts are not a lab's and are left alone", usage=True
-        )
+        raise Usage(source, "has no `lab:`, so its hosts are not a lab's and are left alone")
     # No hyphen, so that one lab's names never begin with another's; 15 characters for a link.
     if not isinstance(name, str) or not re.fullmatch(r"[a-z][a-z0-9]{0,11}", name):
-        raise LabError(
-            f"{source}: lab",
-            f"must be 1 to 12 lower-case letters and digits, is {name!r}",
-            usage=True,
-        )
+        raise Usage(f"{source}: lab", f"must be 1 to 12 lower-case letters and digits, is {name!r}")
     promise = inventory.get("promise")
     default = promise.get("disk") if isinstance(promise, dict) else None
     machines: list[Machine] = []
     for section in ("hosts", "witnesses", "databases", "monitors"):
         entries = inventory.get(section) or {}
         if not isinstance(entries, dict):
-            raise LabError(f"{source}: {section}", "must be a mapping of hosts", usage=True)
+            raise Usage(f"{source}: {section}", "must be a mapping of hosts")
         for host, entry in entries.items():
             disk = default if section == "hosts" else None
             machine = _machine(f"{source}: {section}.{host}", str(host), entry, disk)
@@ -151,17 +137,16 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
                 continue
             for other in machines:
                 if machine.name == other.name or machine.address == other.address:
-                    raise LabError(
+                    raise Usage(
                         f"{source}: {section}.{host}",
                         f"name or address is taken by {other.name} ({other.address})",
-                        usage=True,
                     )
             machines.append(machine)
     if not machines:
-        raise LabError(f"{source}: hosts", "names no host", usage=True)
+        raise Usage(f"{source}: hosts", "names no host")
     hardened = inventory.get("hardened")
     if hardened not in (None, *(machine.name for machine in machines)):
-        raise LabError(f"{source}: hardened", f"must be a host, is {hardened!r}", usage=True)
+        raise Usage(f"{source}: hardened", f"must be a host, is {hardened!r}")
     machines = [replace(machine, hardened=machine.name == hardened) for machine in machines]
     ssh = inventory.get("ssh")
     config = ssh.get("config") if isinstance(ssh, dict) else None
@@ -169,41 +154,39 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
     plan = Plan(name, tuple(machines), folder, source)
     for machine in machines:
         if machine.address not in plan.network or machine.address.packed[3] in (0, 1, 255):
-            raise LabError(
+            raise Usage(
                 f"{source}: {machine.name}.address",
                 f"must lie in the lab's network {plan.network} and not be {plan.controller}, "
                 f"the controller's, is {machine.address}",
-                usage=True,
             )
     return plan
 
 
 def _machine(place: str, name: str, entry: object, default_disk: object) -> Machine:
     if name in RESERVED or not re.fullmatch(r"[a-z][a-z0-9-]{0,14}", name):
-        raise LabError(
+        raise Usage(
             place,
             "a host's name must be 1 to 15 lower-case letters, digits and hyphens, and none of "
             + ", ".join(RESERVED),
-            usage=True,
         )
     if not isinstance(entry, dict):
-        raise LabError(place, "must be a mapping with an `address:`", usage=True)
+        raise Usage(place, "must be a mapping with an `address:`")
     try:
         address = ipaddress.IPv4Address(str(entry.get("address")))
     except ValueError:
-        raise LabError(
-            f"{place}.address", f"must be an IPv4 address, is {entry.get('address')!r}", usage=True
+        raise Usage(
+            f"{place}.address", f"must be an IPv4 address, is {entry.get('address')!r}"
         ) from None
     if address not in HOSTS_NETWORK:
-        raise LabError(
+        raise Usage(
             f"{place}.address",
             f"must lie in {HOSTS_NETWORK}, which is set aside for tests, is {address}",
-            usage=True,
         )
+    size = entry.get("disk") or default_disk or DEFAULT_DISK
     try:
-        disk = parse_size(entry.get("disk") or default_disk or DEFAULT_DISK)
-    except ValueError as error:
-        raise LabError(f"{place}.disk", str(error), usage=True) from None
+        disk = parse_size(size)
+    except ValueError:
+        raise Usage(f"{place}.disk", f"must be a size such as 2GB, is {size!r}") from None
     if disk < 10**9:
-        raise LabError(f"{place}.disk", f"must be at least 1GB, is {disk} bytes", usage=True)
+        raise Usage(f"{place}.disk", f"must be at least 1GB, is {disk} bytes")
     return Machine(name, address, disk)

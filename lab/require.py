@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from lab.host import cgroup_root
+from lab.image import KEYRING
 from lab.plan import Plan
 from lab.shell import LabError
 
@@ -25,7 +26,6 @@ PROGRAMS = {
     "ssh-keygen": "openssh-client",
     "apt-config": "apt",
 }
-KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 IMAGE_BYTES = 600 * 10**6
 HOST_BYTES = 10**9  # what a host writes once it is deployed to; its disk is sparse
 
@@ -52,8 +52,8 @@ def everything(plan: Plan) -> None:
 
 def programs() -> None:
     lacking = {name: package for name, package in PROGRAMS.items() if not shutil.which(name)}
-    if not KEYRING.exists():
-        lacking[KEYRING.name] = "debian-archive-keyring"
+    if not Path(KEYRING).exists():
+        lacking[Path(KEYRING).name] = "debian-archive-keyring"
     if lacking:
         names = ", ".join(lacking)
         packages = " ".join(sorted(set(lacking.values())))

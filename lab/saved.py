@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from lab.plan import Plan
-from lab.shell import LabError, run
+from lab.shell import Usage, run
 
 SAVED = "saved"
 # What belongs to the hosts in a lab's folder. The user may keep other things there.
@@ -19,7 +19,7 @@ KEPT = ("disks", "packages", "base", "hostkeys", "id_ed25519", "id_ed25519.pub",
 def folder(plan: Plan, name: str) -> Path:
     """Where a lab is kept under a name. Raises LabError where that is no name."""
     if not re.fullmatch(r"[a-z0-9][a-z0-9-]*", name):
-        raise LabError(name, "must be a name of lower-case letters, digits and hyphens", usage=True)
+        raise Usage(name, "must be a name of lower-case letters, digits and hyphens")
     return plan.folder / SAVED / name
 
 
@@ -28,7 +28,7 @@ def find(plan: Plan, name: str) -> Path:
     kept = folder(plan, name)
     if not kept.is_dir():
         there = ", ".join(sorted(path.name for path in kept.parent.glob("[!.]*"))) or "none"
-        raise LabError(name, f"no lab was saved under that name; there is: {there}", usage=True)
+        raise Usage(name, f"no lab was saved under that name; there is: {there}")
     return kept
 
 

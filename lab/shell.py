@@ -11,9 +11,16 @@ from standfast.supervision import turns
 class LabError(Exception):
     """What is wrong and what to do, in one line; `place` is where (a file, a host, a setting)."""
 
-    def __init__(self, place: str, what: str, *, usage: bool = False) -> None:
+    exit_code = 1
+
+    def __init__(self, place: str, what: str) -> None:
         super().__init__(f"{place}: {what}")
-        self.exit_code = 2 if usage else 1
+
+
+class Usage(LabError):
+    """What was asked makes no sense: a wrong inventory, name or option. Nothing was done."""
+
+    exit_code = 2
 
 
 class Late(LabError):

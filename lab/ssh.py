@@ -6,6 +6,7 @@ from pathlib import Path
 from lab.hardened import harden
 from lab.plan import USER, Machine, Plan
 from lab.shell import run
+from standfast import textfile
 
 
 def prepare(plan: Plan) -> None:
@@ -34,11 +35,9 @@ def forget(plan: Plan, host: str) -> None:
 
 
 def _write(path: Path, text: str) -> None:
-    """At once, and only if it differs: another program may be reading the file."""
+    """Write a file as a whole, and only if it differs: another program may be reading it."""
     if not path.exists() or path.read_text() != text:
-        unfinished = path.with_name(f"{path.name}.unfinished")
-        unfinished.write_text(text)
-        unfinished.rename(path)
+        textfile.write(path, text)
 
 
 def sockets(plan: Plan) -> Path:

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from cluster.sizes import parse_size
 from lab import plan as plans
 from lab.shell import LabError
 
@@ -105,7 +106,7 @@ def test_every_name_on_this_machine_begins_with_the_labs_and_fits(tmp_path: Path
     [("2GB", 2 * 10**9), ("1.5 GiB", 3 * 2**29), (4096, 4096), ("500mb", 5 * 10**8)],
 )
 def test_a_size_is_read_with_its_unit(size: object, bytes_: int) -> None:
-    assert plans.parse_size(size) == bytes_
+    assert parse_size(size) == bytes_
 
 
 def test_a_hardened_host_lets_nobody_in_at_the_address_of_its_servers(tmp_path: Path) -> None:
