@@ -69,7 +69,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         for name in names:
             if name == UNREADABLE:
-                store(name, cluster, cut(trimmed(look(cluster, sets), sets)))
+                store(name, cluster, cut(trimmed(ask.everything(cluster, sets), sets)))
             else:
                 capture(name, cluster, sets, lab)
     except (Overdue, LabError, OSError) as error:
@@ -85,7 +85,7 @@ def capture(name: str, cluster: Cluster, sets: Sets, lab: Lab) -> None:
         with STATES[name](Patient(cluster, lab, well)) as shown:
 
             def ill() -> dict[str, Any]:
-                answers = look(cluster, sets)
+                answers = ask.everything(cluster, sets)
                 if not shown(snapshot(answers)):
                     raise NotYet("a snapshot that does not show it")
                 return answers
@@ -97,14 +97,9 @@ def capture(name: str, cluster: Cluster, sets: Sets, lab: Lab) -> None:
     print(f"{name}: stored and healed in {time.monotonic() - began:.0f} s", flush=True)
 
 
-def look(cluster: Cluster, sets: Sets) -> dict[str, Any]:
-    """All that the cluster answers."""
-    return ask.everything(cluster, sets)
-
-
 def whole(cluster: Cluster, sets: Sets) -> Snapshot:
     """The cluster, where nothing is wrong with it. Raises NotYet."""
-    seen = snapshot(look(cluster, sets))
+    seen = snapshot(ask.everything(cluster, sets))
     found: list[Finding] = [
         *health.ensemble(cluster, seen.voters),
         *health.registered(cluster, seen.registry),

@@ -34,8 +34,7 @@ def closing_table(result: Result, verified: bool) -> Table:
     table.add_row("sent", f"{result.sent:,}")
     table.add_row("acknowledged", f"{result.acknowledged:,}")
     for name, sink in result.sinks.items():
-        stored = sink.verdict.stored + sink.verdict.dead
-        table.add_row(f"stored by {name} ({KINDS[sink.kind]})", f"{stored:,}")
+        table.add_row(f"stored by {name} ({KINDS.get(sink.kind, sink.kind)})", f"{sink.stored:,}")
     table.add_row("missing", _count(result.missing))
     table.add_row("twice", _count(result.twice))
     table.add_row("verification", Text("passed", "green") if verified else Text("failed", "red"))

@@ -65,14 +65,12 @@ def main() -> int:
 
 def build(screen: Screen) -> None:
     """The archives and the lab, both at once."""
-    steps = {"dist": "the archives", "lab": "the hosts"}
-    commands = {"dist": ["-m", "dist"], "lab": ["-m", "lab", "up"]}
 
-    def one(name: str) -> str:
+    def one(what: str, name: str, *words: str) -> None:
         log = FOLDER / f"{name}.log"
         with log.open("w") as file:
             code = subprocess.run(
-                [sys.executable, *commands[name]],
+                [sys.executable, "-m", name, *words],
                 cwd=connect.ROOT,
                 stdin=subprocess.DEVNULL,
                 stdout=file,
@@ -80,11 +78,11 @@ def build(screen: Screen) -> None:
                 check=False,
             ).returncode
         if code:
-            raise Failed(f"{steps[name]}: {_last_words(log)}")
-        return name
+            raise Failed(f"{what}: {_last_words(log)}")
 
     with screen.doing("Building the archives and the hosts"), ThreadPoolExecutor() as pool:
-        for future in [pool.submit(one, name) for name in steps]:
+        archives = pool.submit(one, "the archives", "dist")
+        for future in archives, pool.submit(one, "the hosts", "lab", "up"):
             future.result()
 
 
@@ -256,11 +254,8 @@ class Demo:
 
     def controller(self) -> str:
         """The machine whose broker is the controller."""
-
-        def known() -> str:
-            return self.stream.seen.brokers().controller or ""
-
-        return wait_until(known, LONG, "the cluster to have a controller")
+        seen, what = self.stream.seen, "the cluster to have a controller"
+        return wait_until(lambda: seen.brokers().controller or "", LONG, what)
 
     def felt(self) -> str:
         """How long acknowledgements paused at the last fault."""

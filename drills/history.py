@@ -116,17 +116,8 @@ class History:
     def slowest_between(self, begin: int, end: int) -> float:
         """The slowest acknowledgement of those under way between two times."""
         first = bisect_left(self._ended, begin)
-        return (
-            max(
-                (
-                    latency
-                    for at, latency in zip(self._ended[first:], self._latency[first:], strict=True)
-                    if at - latency <= end
-                ),
-                default=0.0,
-            )
-            / 1000
-        )
+        ended = zip(self._ended[first:], self._latency[first:], strict=True)
+        return max((latency for at, latency in ended if at - latency <= end), default=0.0) / 1000
 
     def below(self, positions: Mapping[int, int]) -> int:
         """How many acknowledged records lie below a group's positions: they are in its sink."""

@@ -30,11 +30,8 @@ def boot(lab: Lab, names: Iterable[str], say: Callable[[str], object], wait: boo
 
     def look(name: str) -> None:
         door = lab.plan.machine(name).door
-
-        def answers() -> bool:
-            return network.answers(lab.plan.title, *door)
-
-        wait_until(answers, LONG, f"sshd on {name} to answer", every=0.1)
+        what = f"sshd on {name} to answer"
+        wait_until(lambda: network.answers(lab.plan.title, *door), LONG, what, every=0.1)
         answered[name] = now()
 
     pool = ThreadPoolExecutor(2 * max(1, len(names)))

@@ -61,9 +61,8 @@ def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[s
         monitor.shows(cluster, "full")  # it was watching
         stream.stop()
         fired = monitor.fired(cluster, began).items()
-        return [
-            f"{c} fired after {at - began:.0f} s" for c, at in fired
-        ] + stream.result().problems()
+        wrong = [f"{cause} fired after {at - began:.0f} s" for cause, at in fired]
+        return wrong + stream.result().problems()
 
 
 if __name__ == "__main__":

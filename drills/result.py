@@ -36,6 +36,11 @@ class InSink:
     shared: int  # records of this feed that two hosts hold after a takeover; each counts once
 
     @property
+    def stored(self) -> int:
+        """Acknowledged records that it holds, dead letters among them."""
+        return self.verdict.stored + self.verdict.dead
+
+    @property
     def good(self) -> bool:
         """Everything acknowledged is there, once."""
         return self.verdict.good and not self.conflicts
@@ -67,7 +72,7 @@ class Result:
     @property
     def stored(self) -> int:
         """Acknowledged records that every sink holds, dead letters among them."""
-        return min((s.verdict.stored + s.verdict.dead for s in self.sinks.values()), default=0)
+        return min((s.stored for s in self.sinks.values()), default=0)
 
     @property
     def good(self) -> bool:

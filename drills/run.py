@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from rich.console import Console
 
@@ -18,12 +19,14 @@ from drills.ground import ILL, Entry, Ground
 from drills.judge import checker, copies, evidence, ladder, readback, report
 from drills.judge.recorder import Recorder
 from drills.plan import Planned
+from drills.result import Fault, Result
 from drills.schedule import Batch
 from drills.stream import Stream
 from drills.wait import now
 from lab.machine import Lab
 from tasks.roll.dynamic import alter_topic
 
+T = TypeVar("T")
 FOLDER = connect.ROOT / "build" / "drills"
 # Closed segments must exist for one of them to be damaged. A follower that begins anew appends what
 # it fetches as one piece: a segment may not be smaller than replica.fetch.max.bytes.
@@ -141,7 +144,7 @@ class Run:
             except ILL as error:
                 self._problem(f"the last resort: {error}")
 
-    def _end(self, recorder: Any) -> bool:
+    def _end(self, recorder: Recorder | None) -> bool:
         """Heal, collect, judge, report. Each part is tried, whatever became of the one before."""
         self._say("healing: every host on, every replica in sync, every sink caught up")
         self._tried("healing", self._heal_all)
@@ -190,8 +193,6 @@ class Run:
 
     def _stored(self) -> None:
         """How long each sink stood still at each fault: asked once, when every host lives."""
-        from drills.result import Fault
-
         plain = [Fault(e.kind, e.at, e.until) for e in self.it.entries]
         for entry, fault in zip(self.it.entries, self.stream.with_stored(*plain), strict=True):
             entry.stored = {name: round(p.worst, 3) for name, p in fault.stored.items()}
@@ -204,7 +205,7 @@ class Run:
         """Let the topic have closed segments soon, and as it was afterwards. Raises Declined."""
         alter_topic(self.cluster, self.topic, {"segment.bytes": str(SEGMENT) if small else None})
 
-    def _recorder(self) -> Any:
+    def _recorder(self) -> Recorder | None:
         try:
             recorder = Recorder(self.cluster, self.folder / "observed.jsonl")
             recorder.start()
@@ -232,7 +233,7 @@ class Run:
 
     # --- what is said ---
 
-    def _tried(self, what: str, work: Any) -> Any:
+    def _tried(self, what: str, work: Callable[[], T]) -> T | None:
         """What `work` returns; None where it failed, which is noted."""
         try:
             return work()
@@ -261,7 +262,9 @@ class Run:
         with (self.folder / "run.log").open("a") as file:
             file.write(f"{stamp} {line}\n")
 
-    def _summary(self, verdict: Any, result: Any, page: Path | None) -> bool:
+    def _summary(
+        self, verdict: checker.Verdict | None, result: Result | None, page: Path | None
+    ) -> bool:
         entries = self.it.entries
         self.console.print(ladder.table(ladder.figures(entries, list(self.stream.collectors))))
         real = [entry for entry in entries if entry.kind != "return"]
@@ -276,13 +279,13 @@ class Run:
                 f"{result.acknowledged:,} records acknowledged, {result.missing} missing in a "
                 f"sink, {result.twice} twice"
             )
-        for line in getattr(verdict, "problems", None) or []:
+        for line in verdict.problems if verdict else ():
             self._say(f"PROBLEM {line}")
-        kept = verdict is not None and bool(verdict.good) and result is not None
+        kept = verdict is not None and verdict.good and result is not None
         # What did not come back by itself breaks the promise as well, though nothing was lost.
         if self.problems or ill or not real:
             self._say(f"PROBLEM {len(self.problems)} remarks above, {len(real)} faults struck")
         good = kept and bool(real) and not (ill or self.problems)
         self._say(f"verdict: {'good' if good else 'NOT GOOD'}")
         self._say(f"report: {page or 'none'}; evidence: {self.folder}")
-        return bool(good)
+        return good

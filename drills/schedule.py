@@ -12,9 +12,9 @@ from drills.faults import KINDS, counted, places
 from drills.plan import Names, Planned
 
 TOGETHER = 4  # light faults that may strike at the same moment
-# A process' figure is of those that struck alone: so many of these do.
+# How many of each of these strike alone: the ladder's figures count only such faults.
 SINGLE = {"kill -9 of a collector": 7, "crash loop of a collector": 2}
-OFTEN = 40  # of so many faults one at least is of each of these: the ladder's figures need them
+OFTEN = 40  # each kind in LADDER strikes at least once in so many faults: its figures need that
 LADDER = (
     "silent deaths in turn", "silent deaths at once", "power cut on all", "kill -9 of kafka",
 )  # fmt: skip

@@ -6,8 +6,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from typing import Any
+from contextlib import contextmanager, nullcontext
 
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
@@ -61,7 +60,7 @@ class Screen:
         began = time.monotonic()
         if not self.live:
             self.say(f"{what} …")
-        with self.console.status(f"{what} …") if self.live else _nothing() as status:
+        with self.console.status(f"{what} …") if self.live else nullcontext() as status:
 
             def at(detail: str) -> None:
                 if self.live and status is not None:
@@ -75,44 +74,38 @@ class Screen:
     @contextmanager
     def showing(self, cluster: Cluster, stream: Stream, watch: Watch) -> Iterator[None]:
         """Draw the stream until the block ends."""
-        end = threading.Event()
         view = _View(cluster, stream, watch)
         if not self.live:
-            with _thread(self._draw_plain, view, end):
+            with _every(PLAIN_SECONDS, lambda: self.say(view.line())):
                 yield
             return
         with (
             Live(view.table(), console=self.console, auto_refresh=False, transient=True) as live,
-            _thread(self._draw_live, live, view, end),
+            _every(DRAW_SECONDS, lambda: self._update(live, view.table())),
         ):
             yield
 
-    def _draw_live(self, live: Live, view: _View, end: threading.Event) -> None:
-        while not end.wait(DRAW_SECONDS):
-            table = view.table()
-            with self._writing:
-                live.update(table, refresh=True)
-
-    def _draw_plain(self, view: _View, end: threading.Event) -> None:
-        while not end.wait(PLAIN_SECONDS):
-            self.say(view.line())
+    def _update(self, live: Live, table: RenderableType) -> None:
+        with self._writing:
+            live.update(table, refresh=True)
 
 
 @contextmanager
-def _thread(draw: Callable[..., None], *arguments: Any) -> Iterator[None]:
-    """Draw in a thread of its own, until the block ends; the last argument is told of it."""
-    thread = threading.Thread(target=draw, args=arguments, name="screen", daemon=True)
+def _every(seconds: float, draw: Callable[[], None]) -> Iterator[None]:
+    """Call `draw` every so many seconds, in a thread of its own, until the block ends."""
+    end = threading.Event()
+
+    def again() -> None:
+        while not end.wait(seconds):
+            draw()
+
+    thread = threading.Thread(target=again, name="screen", daemon=True)
     thread.start()
     try:
         yield
     finally:
-        arguments[-1].set()
+        end.set()
         thread.join()
-
-
-@contextmanager
-def _nothing() -> Iterator[None]:
-    yield None
 
 
 class _View:

@@ -18,8 +18,7 @@ AIMS = ("controller", "coordinator", "zookeeper leader")
 class Kind:
     """A kind of fault. `light` ones may strike several hosts at the same moment.
 
-    `share`: how many of 200 faults are of this kind. `counts`: how many faults one of them is, by
-    number of targets. `seconds`: what one takes on the lab.
+    `share`: how many of 200 faults are of this kind. `seconds`: how long one takes on the lab.
     """
 
     do: Callable[[Ground, Planned], None]
@@ -66,9 +65,8 @@ _all_together = _hosts(lambda hosts: [hosts])
 
 def _one(names: Names) -> list[Place]:
     """Each host, and each aim."""
-    return _each_host(names) + [
-        ((host,), "", aim, 0.0) for host, aim in zip(names.hosts, AIMS, strict=False)
-    ]
+    aimed = zip(names.hosts, AIMS, strict=False)
+    return _each_host(names) + [((host,), "", aim, 0.0) for host, aim in aimed]
 
 
 def _in_turn(names: Names) -> list[Place]:

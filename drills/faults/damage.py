@@ -1,14 +1,16 @@
 """Copies that are damaged: a bit turned over in a file, a sector that cannot be read, files gone.
 
-The start gate must find that out and mend it, without a hand; but a closed segment is read only
-where somebody asks for it, as an operator does whom an alarm has told of a damaged batch. Alone,
-and together with the power going on all three: then the damage happens under the running processes,
-and the host comes first; or every host has damage of its own, and none can wait for the others.
+The start gate must find the damage and mend it by itself. It reads closed segments only where it
+is asked to, so these faults ask, as an operator does after an alarm.
+
+A damage comes alone, or with a power cut on all three hosts. Then the damaged host boots first; or
+every host has a damage of its own, and none can wait for the others.
 """
 
 from __future__ import annotations
 
 import shlex
+import time
 
 import connect
 from cluster.files.layout import DATA, KAFKA, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
@@ -74,6 +76,7 @@ SECTORS = {
 }
 EVERY_SEGMENT = f"install -o kafka /dev/null {KAFKA}/check-every-segment; sync"
 POWER = " and the power cut on all three"
+ALONE = 10.0  # seconds for which the damaged host is the only one that is on
 
 
 def damaged(it: Ground, planned: Planned) -> None:
@@ -110,15 +113,8 @@ def with_power(it: Ground, planned: Planned) -> None:
             entry.at = now()
             it.cut(*planned.targets)
             it.boot([host], entry, wait=False)
-            answered = now()
-
-            def waits() -> bool:
-                # What it does alone for a while must not be what the others have to follow.
-                if now() - answered < 10_000:
-                    raise NotYet("the damaged one is alone")
-                return True
-
-            wait_until(waits, 20, "the damaged host to have had its time alone", every=1)
+            # What it does alone for a while must not be what the others have to follow.
+            time.sleep(ALONE)
             it.boot(others, entry)
             it.flows()
             _mended(it, host)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 
 from cluster.roll.commands import sh
 from drills import hosts
@@ -50,14 +51,8 @@ def full_everywhere(it: Ground, planned: Planned) -> None:
         try:
             hosts.everywhere(it.cluster, targets, sh(NEARLY))
             for host in targets:
-                wait_until(
-                    lambda host=host: (
-                        "alarm disk: " in hosts.journal(it.cluster, host, PROBE, began)
-                    ),
-                    60,
-                    f"the alarm that the disk of {host} fills",
-                    every=1,
-                )
+                what = f"the alarm that the disk of {host} fills"
+                wait_until(partial(_alarmed, it, host, began), 60, what, every=1)
             entry.say(f"the last alarm came after {(now() - began) / 1000:.0f} s")
             if not it.stream.stop():
                 raise OSError("told to stop in time, the feed could not have all acknowledged")
@@ -69,6 +64,10 @@ def full_everywhere(it: Ground, planned: Planned) -> None:
         it.in_sync()
         it.stream.start(resume=True)
         _whole(it)
+
+
+def _alarmed(it: Ground, host: str, since: int) -> bool:
+    return "alarm disk: " in hosts.journal(it.cluster, host, PROBE, since)
 
 
 def _whole(it: Ground) -> None:

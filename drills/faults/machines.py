@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 
 from drills import hosts
 from drills.ground import Entry, Ground
@@ -90,7 +91,7 @@ def _deaths(it: Ground, planned: Planned, kind: str, end: End) -> None:
         else:
             _in_turn(it, kind, targets, end, planned.gap)
     finally:
-        power_on(it, kind, targets)
+        back(it, targets, f"after a {kind}")
 
 
 def _at_once(it: Ground, kind: str, targets: list[str], end: End, gap: float) -> None:
@@ -106,7 +107,8 @@ def _at_once(it: Ground, kind: str, targets: list[str], end: End, gap: float) ->
 
     rung = _rung(targets)
     if rung == "all machines":
-        return _lights_out(it, kind, targets, strike, f"{gap:g} s apart" if gap else "")
+        _lights_out(it, kind, targets, strike, f"{gap:g} s apart" if gap else "")
+        return
     with it.fault(kind, rung, targets) as entry:
         entry.aimed = it.aimed(targets)
         entry.at = now()
@@ -116,14 +118,13 @@ def _at_once(it: Ground, kind: str, targets: list[str], end: End, gap: float) ->
         it.flows()
         entry.until = now()
         it.stream.caught_up()
-    return None
 
 
 def _in_turn(it: Ground, kind: str, targets: list[str], end: End, gap: float) -> None:
     """One after the other: each is a fault of its own, with a rung of its own."""
     for number, name in enumerate(targets, 1):
         if number == len(it.cluster.hosts):
-            _lights_out(it, kind, [name], lambda name=name: end(name))  # type: ignore[misc]
+            _lights_out(it, kind, [name], partial(end, name))
             continue
         rung = "machine" if number == 1 else "second machine"
         with it.fault(kind, rung, [name]) as entry:
@@ -160,13 +161,11 @@ def _lights_out(
         entry.until = now()
 
 
-def power_on(it: Ground, kind: str, targets: list[str]) -> None:
-    """Switch on what is off, and wait until the cluster is whole again."""
-    back(it, targets, note=f"after a {kind}")
-
-
 def back(it: Ground, targets: list[str], note: str = "", switched_on: bool = False) -> None:
-    """The return of machines is noted as a fault as well: it must cost nothing."""
+    """Boot the machines unless they are `switched_on`, and wait until the cluster is whole.
+
+    Their return is noted as a fault of its own: it must cost no pause.
+    """
     with it.fault("return", _rung(targets), targets) as entry:
         if note:
             entry.say(note)
@@ -194,7 +193,8 @@ def _rung(targets: list[str]) -> str:
 def targets_of(it: Ground, planned: Planned) -> list[str]:
     """The machines by name: an aim stands for the host that is it just now.
 
-    Where it is one of the others as well, those others change place with it.
+    That host takes the place of the first target. Where it is a target already, it moves to the
+    front.
     """
     targets = list(planned.targets)
     if not planned.aim:

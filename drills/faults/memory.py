@@ -26,11 +26,9 @@ def exhaust(it: Ground, planned: Planned) -> None:
             memory.limit(it.lab, host, ROOM)
             it.run(host, HUNGRY)
 
-            def killed() -> bool:
-                return memory.kills(it.lab, host) > 0
-
-            # At once: what was there before is not counted, and one kill frees little of it.
-            wait_until(killed, 30, f"the kernel to kill something on {host}", every=0.05)
+            what = f"the kernel to kill something on {host}"
+            # Lifted at once: the limit counts only new memory, and one kill frees little of that.
+            wait_until(lambda: memory.kills(it.lab, host), 30, what, every=0.05)
             memory.unlimited(it.lab, host)
             time.sleep(0.5)  # what became of the processes shows
             after = it.run(host, "systemctl show -p MainPID --value kafka")

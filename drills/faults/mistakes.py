@@ -19,7 +19,7 @@ from drills.wait import NotYet, now, wait_until
 NAME = b"caf\xe9"  # Latin-1: no UTF-8, which a header's name should be
 LETTER = 60.0  # seconds until a record that cannot be stored is a dead letter
 FEW = 20  # dead letters that may be made before a sink is known to take no record at all
-# As who adds a column to a table that is in use would do it.
+# How an administrator adds a column to a table that is in use.
 ADD = (
     "ALTER TABLE records ADD COLUMN tenant text NOT NULL DEFAULT ''; "
     "ALTER TABLE records ALTER COLUMN tenant DROP DEFAULT"
@@ -80,8 +80,8 @@ def clock(it: Ground, planned: Planned) -> None:
     """A broker's host starts with a clock that is hours behind, and is set right. The gate holds
     the broker until then, and the others carry on.
 
-    The hosts of a lab share one clock, which cannot be set. So the file moves ahead by which the
-    gate knows until when the broker ran: it sees the same.
+    The hosts of a lab share one clock, which cannot be set. The gate reads from a file's time when
+    the broker ran last, so this sets that time three hours ahead: the gate sees the same.
     """
     (host,) = planned.targets
     with it.fault(planned.kind, "clock", planned.targets, "kafka") as entry:

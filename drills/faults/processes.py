@@ -73,14 +73,12 @@ def broken(unit: str, folder: str, joins: bool) -> str:
 
 
 def _begin(it: Ground, entry: Entry, planned: Planned) -> tuple[str, int]:
-    """The unit's name and its process, once it runs; what it is just now is noted."""
+    """Wait until the unit runs, and note its roles in `entry`. Returns its name and its pid."""
     (host,) = planned.targets
     unit = it.cluster.units(host)[planned.unit]
 
-    def runs() -> int:
-        return hosts.unit(it.cluster, host, unit).pid
-
-    before = wait_until(runs, 60, f"{unit} to run on {host}")
+    what = f"{unit} to run on {host}"
+    before = wait_until(lambda: hosts.unit(it.cluster, host, unit).pid, 60, what)
     if planned.unit in ("kafka", "zookeeper"):
         entry.aimed = it.aimed(planned.targets)
     if planned.together:

@@ -18,6 +18,7 @@ from standfast.ranges import Ranges
 
 MARGIN = 1000  # ms by which looks, the ledger's clock and an answer on its way may be apart
 GRACE = 10_000  # ms in which one of two leaders must have noticed that it is none
+MOST = 10  # sentences of one rule
 HOLE = 10_000  # ms without a look, after which the recorder cannot be said to have looked on
 
 
@@ -273,5 +274,5 @@ def _of(history: History, key: str) -> Mapping[str, Any]:
     return found
 
 
-def _some(found: list[str], most: int = 10) -> list[str]:
-    return [*found[:most], f"and {len(found) - most} more"] if len(found) > most else found
+def _some(found: list[str]) -> list[str]:
+    return [*found[:MOST], f"and {len(found) - MOST} more"] if len(found) > MOST else found

@@ -15,13 +15,16 @@ from collections.abc import Mapping
 from typing import Any
 
 import connect
+from asking import ask
 from cluster.files.layout import DATA, PROGRAMS
 from cluster.model import Cluster
 from standfast import clients
+from standfast.servers import registered
 
 LIBRARIES = f"{PROGRAMS}/host/current/lib"
 SECONDS = 120.0
 TRIES = 4
+MOST = 5  # paths that are named
 # Run by a host's own Python with the gate's own reader. argv: the data directory, and as JSON by
 # partition the offsets between which to compare (none: from the first to the last).
 LOOK = """
@@ -115,9 +118,7 @@ def beginnings(copies: Copies) -> list[str]:
 
 def _topics(cluster: Cluster) -> tuple[dict[str, int], dict[str, str]]:
     """The partitions to compare, each with how many copies it has; and what is not compared."""
-    from asking.ask import topics
-
-    answer = topics(cluster)
+    answer = ask.topics(cluster)
     if "complaint" in answer or answer["unset"]:
         raise OSError(f"the topics: {answer.get('complaint') or answer['unset']}")
     wanted, skipped = {}, {}
@@ -149,9 +150,8 @@ def _ask(cluster: Cluster, wanted: Mapping[str, Any]) -> Copies:
 def _trees(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
     """Each voter's own tree as a digest; and where they differ, after looking some times."""
     for _ in range(TRIES):
-        trees = {}
-        for name, voter in cluster.voters.items():
-            trees[name] = tree(f"{voter.address}:{cluster.ports.zookeeper}")
+        port = cluster.ports.zookeeper
+        trees = {name: tree(f"{voter.address}:{port}") for name, voter in cluster.voters.items()}
         unlike = unequal(trees)
         if not unlike:
             break
@@ -166,8 +166,6 @@ def _trees(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
 def tree(address: str) -> dict[str, str]:
     """Every lasting node that a voter holds: its data's digest and version. Raises OSError."""
     from kazoo.exceptions import NoNodeError
-
-    from standfast.servers import registered
 
     client = clients.zookeeper([address], timeout=10)
     found: dict[str, str] = {}
@@ -197,7 +195,7 @@ def tree(address: str) -> dict[str, str]:
     return found
 
 
-def unequal(trees: Mapping[str, Mapping[str, str]], most: int = 5) -> list[str]:
+def unequal(trees: Mapping[str, Mapping[str, str]]) -> list[str]:
     """Where the voters' trees differ, as sentences."""
     paths = sorted({path for tree in trees.values() for path in tree})
     found = []
@@ -207,5 +205,5 @@ def unequal(trees: Mapping[str, Mapping[str, str]], most: int = 5) -> list[str]:
             without = [name for name, value in values.items() if value is None]
             how = f"missing on {', '.join(without)}" if without else "other data"
             found.append(f"{path}: {how}")
-    more = [f"and {len(found) - most} paths more"] if len(found) > most else []
-    return found[:most] + more
+    more = [f"and {len(found) - MOST} paths more"] if len(found) > MOST else []
+    return found[:MOST] + more

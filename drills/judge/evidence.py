@@ -109,7 +109,7 @@ def sinks(result: Result) -> dict[str, Any]:
         "sinks": {
             name: {
                 "kind": sink.kind,
-                "stored": sink.verdict.stored + sink.verdict.dead,
+                "stored": sink.stored,
                 "missing": len(sink.verdict.missing),
                 "missing_sequences": sink.verdict.missing.text()[:2000],
                 "twice": sink.verdict.twice,

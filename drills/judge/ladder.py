@@ -41,6 +41,11 @@ class Figure:
         middle = self.rung.median is None or self.median <= self.rung.median
         return middle and (self.rung.worst is None or self.worst <= self.rung.worst)
 
+    @property
+    def targets(self) -> list[str]:
+        """Those of the median and the worst, for a table: "-" where one is not set."""
+        return ["-" if aim is None else f"{aim:g}" for aim in (self.rung.median, self.rung.worst)]
+
 
 def _pause(entry: Entry) -> float:
     return entry.pause
@@ -56,15 +61,12 @@ def _stored(entry: Entry) -> float:
 
 
 def _first_sink(entry: Entry) -> float:
-    """Of the collector whose coordinator is among the aims."""
+    """How long the first collector's sink stood still: the aim "coordinator" is its group's."""
     return next(iter(entry.stored.values()), 0.0)
 
 
 def _taken_over(with_coordinator: bool) -> Callable[[Entry], bool]:
-    return lambda e: (
-        e.rung == "machine" and e.kind in DEATHS
-        and ("coordinator" in e.aimed) == with_coordinator
-    )  # fmt: skip
+    return lambda e: _death("machine")(e) and ("coordinator" in e.aimed) == with_coordinator
 
 
 def _death(rung: str) -> Callable[[Entry], bool]:
@@ -88,7 +90,7 @@ def rungs(collectors: Sequence[str]) -> list[Rung]:
         Rung("the second machine's death", _death("second machine"), _pause, 9, None),
         Rung("two machines at once", _death("two machines"), _pause, 11, 14),
         Rung("all three, after sshd answers",
-             lambda e: e.rung == "all machines" and e.kind in DEATHS and e.since_sshd is not None,
+             lambda e: _death("all machines")(e) and e.since_sshd is not None,
              _sshd, 30, 30),
         Rung("a return", lambda e: e.kind == "return", _pause),
     ]  # fmt: skip
@@ -113,12 +115,11 @@ def table(found: Sequence[Figure]) -> Table:
     for name in ("times", "median", "worst", "targets", ""):
         shown.add_column(name, justify="right", overflow="fold")
     for one in found:
-        aims = [f"{aim:g}" if aim is not None else "-" for aim in (one.rung.median, one.rung.worst)]
         word = Text("reached", "green") if one.reached else Text("missed", "bold yellow")
-        if aims == ["-", "-"]:
+        if one.targets == ["-", "-"]:
             word = Text("")
         shown.add_row(
             one.rung.name, str(one.count), f"{one.median:.1f}", f"{one.worst:.1f}",
-            " / ".join(aims), word,
+            " / ".join(one.targets), word,
         )  # fmt: skip
     return shown

@@ -8,6 +8,7 @@ import connect
 from cluster.model import Cluster
 from standfast.audit.union import FeedTotal
 from standfast.ranges import Gather
+from standfast.records import of_feed
 
 
 def in_log(
@@ -16,8 +17,6 @@ def in_log(
     """The feed's records in a topic's log. What is not read within `seconds` raises OSError; with
     `dead` it counts as not there: its only copy is on a machine that died.
     """
-    from standfast.records import of_feed
-
     log, sequences = connect.topic_log(cluster, topic, seconds), Gather()
     offsets: defaultdict[int, Gather] = defaultdict(Gather)
     for message, sequence in of_feed(log, feed):

@@ -15,6 +15,7 @@ from zlib import crc32
 
 import connect
 from cluster.model import Cluster
+from standfast.records import of_feed
 
 SECONDS = 180.0
 
@@ -36,8 +37,6 @@ def write(
     Raises OSError where the topic cannot be asked for at all; a partition that could not be read to
     its end within `seconds` is named.
     """
-    from standfast.records import of_feed
-
     log = connect.topic_log(cluster, topic, seconds)
     found: dict[int, Read] = {}
     for message, sequence in of_feed(log, feed):
@@ -72,10 +71,7 @@ def load(folder: Path) -> tuple[Mapping[int, Read], Mapping[str, object]]:
     found = {}
     with (folder / "log.bin").open("rb") as file:
         for number, count in about["counts"].items():
-            parts = []
-            for _ in range(3):
-                numbers = array("q")
+            read = found[int(number)] = _nothing()
+            for numbers in (read.offsets, read.sequences, read.keys):
                 numbers.fromfile(file, count)
-                parts.append(numbers)
-            found[int(number)] = Read(*parts)
     return found, about

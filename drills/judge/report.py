@@ -12,6 +12,7 @@ import json
 import statistics
 import sys
 import time
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,6 +22,7 @@ from markupsafe import Markup
 
 from drills.ground import Entry
 from drills.judge import ladder
+from drills.judge.checker import Verdict
 from standfast import textfile
 from standfast.errors import UserError
 from standfast.feed.ledger import acknowledgements
@@ -93,11 +95,10 @@ def table(folder: Path) -> str:
         "|---|---|---|---|---|---|",
     ]
     for one in ladder.figures(faults, _collectors(faults)):
-        aims = [f"{aim:g}" if aim is not None else "-" for aim in (one.rung.median, one.rung.worst)]
-        word = "" if aims == ["-", "-"] else "reached" if one.reached else "**missed**"
+        word = "" if one.targets == ["-", "-"] else "reached" if one.reached else "**missed**"
         lines.append(
             f"| {one.rung.name} | {one.count} | {one.median:.1f} | {one.worst:.1f} | "
-            f"{', '.join(aims)} | {word} |"
+            f"{', '.join(one.targets)} | {word} |"
         )
     return "\n".join(lines)
 
@@ -112,8 +113,7 @@ def _run(folder: Path) -> tuple[dict[str, Any], list[Entry], dict[str, Any]]:
     verdict: dict[str, Any] = {"rules": {}, "unknown": ["no judgement was made"]}
     if (folder / "verdict.json").exists():
         verdict = json.loads((folder / "verdict.json").read_text())
-    said = {**verdict["rules"], "not looked at": verdict["unknown"]}
-    verdict["problems"] = [f"{rule}: {line}" for rule, lines in said.items() for line in lines]
+    verdict["problems"] = Verdict(verdict).problems
     real = [fault for fault in faults if fault.kind != "return"]
     helped = run.get("problems") or not real or any(fault.error for fault in faults)
     verdict["kept"] = not verdict["problems"]
@@ -126,11 +126,7 @@ def _collectors(faults: Iterable[Entry]) -> list[str]:
 
 
 def _kinds(faults: Iterable[Entry]) -> dict[str, int]:
-    found: dict[str, int] = {}
-    for fault in faults:
-        if fault.kind != "return":
-            name = f"{fault.kind} {fault.unit}".strip()
-            found[name] = found.get(name, 0) + 1
+    found = Counter(f"{f.kind} {f.unit}".strip() for f in faults if f.kind != "return")
     return dict(sorted(found.items()))
 
 
