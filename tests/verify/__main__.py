@@ -16,7 +16,7 @@ import pytest
 
 import connect
 from tests.verify import own
-from tests.verify.outcome import UNSETTABLE
+from tests.verify.outcome import UNSETTABLE, last_line
 from tests.verify.table import FAILED, PASSED, SKIPPED, UNSET, Result, show
 
 HERE = Path(__file__).resolve().parent
@@ -44,12 +44,12 @@ class Collected:
         """A file of checks that cannot be read is said, never passed over."""
         if not report.passed:
             skipped = isinstance(report.longrepr, tuple)
-            why = report.longrepr[2] if skipped else _last(report.longreprtext)
+            why = report.longrepr[2] if skipped else last_line(report.longreprtext)
             self.broken.append(f"{report.nodeid}: {why.removeprefix('E ').strip()}")
 
     def pytest_internalerror(self, excrepr: object) -> bool:
         """As above."""
-        self.broken.append(_last(str(excrepr)))
+        self.broken.append(last_line(str(excrepr)))
         return True
 
 
@@ -65,10 +65,6 @@ def outcome(report: pytest.TestReport) -> tuple[str, str]:
     if text.startswith("Failed: "):  # what pytest.fail was given
         return FAILED, text.removeprefix("Failed: ")
     return FAILED, f"the check itself failed\n  found     {text.strip().splitlines()[0]}"
-
-
-def _last(text: str) -> str:
-    return next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -128,8 +128,8 @@ def knocks(cluster: Cluster, seen: Mapping[str, Seen]) -> dict[str, list[Knock]]
 
 
 def database(cluster: Cluster, sink: PostgresqlSink, host: str) -> list[Finding] | None:
-    """Whether a sink's database takes what `host` will send, tried by way of it. None where the
-    deploy brings that database, and has not yet. Raises OSError.
+    """Try a sink's database through `host`. Returns what is wrong with it, or None where the deploy
+    has yet to install that database. Raises OSError.
     """
     servers = sink.host.split(",")
     with ExitStack() as stack:
@@ -169,8 +169,10 @@ def database(cluster: Cluster, sink: PostgresqlSink, host: str) -> list[Finding]
 
 @contextmanager
 def _forwarding(cluster: Cluster, machine: str, ways: Mapping[str, str]) -> Iterator[list[str]]:
-    """Ports of this controller that lead to "host:port" by way of a machine, while the block lasts;
-    the list that it gives has then what ssh complained of. Raises OSError.
+    """Forward ports of this controller through a machine, while the block lasts. Raises OSError.
+
+    `ways` gives "host:port" for each local port. Yields a list; after the block it holds what ssh
+    complained of.
     """
     command = ["ssh", "-N", "-F", str(connect.ssh_files(cluster).openssh)]
     for option in (

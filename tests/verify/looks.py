@@ -17,8 +17,6 @@ from cluster.observed.seen import (
     TopicsSeen,
     VoterSeen,
 )
-from standfast.servers import ask as servers
-from standfast.servers import ask_kafka
 from tests.verify import canary, machines
 from tests.verify.outcome import unasked
 
@@ -32,23 +30,15 @@ class Looks:
         self.cluster = cluster
         self.artifacts = artifacts
         self._sets = {n: file_sets(cluster, v, artifacts) for n, v in cluster.managed.items()}
-        many = 2 * len(cluster.machines) + len(cluster.nodes) + len(cluster.hosts) + 3
+        many = 2 * len(cluster.machines) + 4
         self._pool = ThreadPoolExecutor(max_workers=many)
         start, there = self._pool.submit, cluster.there
         # The canary first: it needs the longest, and the others' answers do not wait for it.
         self._canary = start(canary.fly, cluster, artifacts)
         self._machines = {n: start(self._look, v) for n, v in there(cluster.managed).items()}
         self._clocks = {n: start(self._clock, m) for n, m in there(cluster.machines).items()}
-        port = cluster.ports.zookeeper
-        address = {n: f"{v.address}:{port}" for n, v in there(cluster.voters).items()}
-        self._voters = {
-            n: start(lambda a=a: snapshot.voter(servers.voter(a))) for n, a in address.items()
-        }
-        port = cluster.ports.kafka
-        address = {n: f"{h.address}:{port}" for n, h in there(cluster.hosts).items()}
-        self._brokers = {
-            n: start(lambda a=a: snapshot.broker(ask_kafka.broker(a))) for n, a in address.items()
-        }
+        self._servers = start(ask.everything, cluster, {}, ("voters", "brokers"))
+        # Not by `everything`: it gives all questions about the topics together the time for one.
         self._registry = start(lambda: snapshot.registry(ask.registry(cluster)))
         self._topics = start(lambda: snapshot.topics(ask.topics(cluster)))
 
@@ -68,11 +58,11 @@ class Looks:
 
     def voters(self) -> dict[str, VoterSeen]:
         """What each voter says of itself."""
-        return {name: future.result() for name, future in self._voters.items()}
+        return dict(snapshot.snapshot(self._servers.result()).voters)
 
     def broker(self, name: str) -> BrokerSeen:
         """What the broker on a host answers itself."""
-        return self._brokers[name].result()
+        return snapshot.snapshot(self._servers.result()).brokers[name]
 
     def registry(self) -> Registry:
         """What ZooKeeper holds of Kafka."""

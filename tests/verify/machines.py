@@ -20,6 +20,7 @@ from cluster.model import Cluster, Collector, Host, Machine, Script
 from cluster.observed import look_at, snapshot
 from cluster.observed.look_at import PLACES
 from cluster.observed.seen import ClockSeen, MachineSeen
+from tests.verify.outcome import last_line
 
 SECONDS = 20  # for all that is asked of a machine at once
 BUSY = 30.0  # seconds in which a machine with much else to do is asked for its time again
@@ -57,21 +58,16 @@ def run(
         )
     except RuntimeError as error:  # ssh itself: no connection, wrong key
         said = getattr(error.args[0], "stderr", "") if error.args else ""
-        raise Unreachable(f"no SSH connection ({_last(said) or 'no answer'})") from None
+        raise Unreachable(f"no SSH connection ({last_line(said) or 'no answer'})") from None
     if done.rc == 124:
         raise OSError(f"no answer within {seconds:g} s")
     if done.rc:
         raise OSError(
             connect.sudo_refused(cluster, done.stderr)
-            or _last(done.stderr)
+            or last_line(done.stderr)
             or f"ended with {done.rc}"
         )
     return str(done.stdout)
-
-
-def _last(text: str) -> str:
-    lines = [line.strip() for line in text.splitlines() if line.strip()]
-    return lines[-1] if lines else ""
 
 
 def look(
@@ -84,7 +80,7 @@ def look(
     """All that is to be seen of a host or a witness. Raises OSError, with one sentence."""
     asked = look_at.asked(machine, sets, artifacts, owners)
     try:
-        answer = run(cluster, machine, "python3 -c %s %s", ask.LOOK.read_text(), json.dumps(asked))
+        answer = run(cluster, machine, ask.command(asked))
     except OSError as error:
         if "python3" in str(error):
             sentence = f"nothing of Standfast is installed there ({error}): make deploy"

@@ -8,6 +8,7 @@ from typing import NoReturn
 import pytest
 
 from cluster.health.finding import Finding
+from standfast.supervision import some
 
 UNASKED = "cannot be asked: "
 UNSETTABLE = "not settable here: "
@@ -30,8 +31,7 @@ def told(findings: Sequence[Finding]) -> str:
         lines += [f.what, f"  expected  {f.expected}"]
         lines += [f"  found     {f.found}", f"  look at   {f.look}"]
     if left := list(dict.fromkeys(f.what for f in findings[MOST:])):
-        more = f" and {len(left) - MOST} more" if len(left) > MOST else ""
-        lines.append(f"and of {', '.join(left[:MOST])}{more}")
+        lines.append(f"and of {some(left, MOST)}")
     return "\n".join(lines)
 
 
@@ -42,6 +42,11 @@ def unset(findings: Sequence[Finding]) -> str:
         said = f"{f.what} {f.found} in place of {f.expected}"
         reasons.setdefault(f.look, []).append(said)
     return "; ".join(f"{', '.join(said)} ({why})" for why, said in reasons.items())
+
+
+def last_line(text: str) -> str:
+    """The last line that is not blank, stripped; "" where there is none."""
+    return next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
 
 
 def unasked(who: str, why: object) -> NoReturn:

@@ -29,8 +29,8 @@ ALERT = b"\x15"  # what TLS begins a refusal with
 
 
 def let_in(address: str, question: bytes, authority: Path | None) -> bool:
-    """Whether the server at "host:port" answers a question of somebody without a certificate: over
-    TLS, who believes the `authority` in that file, or in plaintext.
+    """Whether the server at "host:port" answers somebody without a certificate. The question goes
+    over TLS, trusting the file `authority`; in plaintext where that is None.
     """
     try:
         with socket.create_connection(_place(address), PATIENCE) as plain:
@@ -53,8 +53,9 @@ def gives_metrics(address: str, tls: bool) -> bool:
 
 
 def heard(address: str, authority: Path | None) -> bool:
-    """Whether a voter hears somebody without a certificate at its port for other voters: it waits
-    for the rest of what they say. Whom it sends away it sends away at once. `authority` as let_in.
+    """Whether a voter's port for other voters is open to somebody without a certificate.
+
+    An open port waits for more bytes; a shut one hangs up at once. `authority` is as in let_in.
     """
     for _ in range(TRIES):
         try:
