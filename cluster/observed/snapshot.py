@@ -20,34 +20,27 @@ a complaint is unhealthy: nothing here is ever taken for well because it could n
      "by": ""}
 
 Each of them may be {"complaint": "one sentence"} in place of that.
-
-Over 300 lines: it has one reader for each shape of seen.py.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import cache
 from typing import Any, TypeVar
 
+from pydantic import TypeAdapter, ValidationError
+
 from cluster.observed.seen import (
-    AlarmSeen,
+    NOT_ASKED,
     BrokerSeen,
-    DiskSeen,
-    FileSeen,
-    FirewallSeen,
-    FolderSeen,
     GroupSeen,
     LastStand,
-    Listener,
     MachineSeen,
     Narrowed,
     OverridesSeen,
     Partition,
-    ProcessSeen,
     Registry,
-    SetSeen,
     Snapshot,
-    Sysctl,
     TopicSeen,
     TopicsSeen,
     VoterSeen,
@@ -55,6 +48,8 @@ from cluster.observed.seen import (
 
 Answer = Mapping[str, Any]
 T = TypeVar("T")
+NONSENSE = "an answer that makes no sense"
+MISSHAPEN = (KeyError, ValueError, TypeError, AttributeError)  # what reading such an answer raises
 LAST_STAND = "/standfast/last-stand"  # in ZooKeeper: the guardians' record
 UNIT = {
     "ActiveState", "SubState", "UnitFileState", "MainPID", "NeedDaemonReload", "LoadState",
@@ -63,7 +58,9 @@ UNIT = {
 
 
 def snapshot(answers: Answer) -> Snapshot:
-    """The answers of a whole cluster; what is missing or makes no sense is a complaint."""
+    """Read the answers of a whole cluster. A part that is missing or makes no sense becomes a
+    complaint; nothing is raised for it.
+    """
     machines: dict[str, MachineSeen] = {}
     unasked: dict[str, str] = {}
     for name, answer in answers.get("machines", {}).items():
@@ -71,14 +68,14 @@ def snapshot(answers: Answer) -> Snapshot:
             machines[name] = machine(answer)
         except OSError as error:
             unasked[name] = str(error)
-        except _NONSENSE as error:
+        except MISSHAPEN as error:
             unasked[name] = _nonsense(error)
     return Snapshot(
         at=float(answers.get("at", 0.0)),
         voters={n: voter(a) for n, a in answers.get("voters", {}).items()},
-        registry=registry(answers.get("registry", {"complaint": "was not asked"})),
+        registry=registry(answers.get("registry", {"complaint": NOT_ASKED})),
         brokers={n: broker(a) for n, a in answers.get("brokers", {}).items()},
-        topics=topics(answers.get("topics", {"complaint": "was not asked"})),
+        topics=topics(answers.get("topics", {"complaint": NOT_ASKED})),
         machines=machines,
         unasked=unasked,
         groups={n: group(a) for n, a in answers.get("groups", {}).items()},
@@ -228,14 +225,10 @@ def _offsets(found: Mapping[str, Mapping[str, int]]) -> dict[str, dict[int, int]
     return {topic: {int(p): int(n) for p, n in of.items()} for topic, of in found.items()}
 
 
-NONSENSE = "an answer that makes no sense"
-_NONSENSE = (KeyError, ValueError, TypeError, AttributeError)
-
-
 def _read(parse: Callable[[Answer], T], answer: Answer, complain: Callable[[str], T]) -> T:
     try:
         return complain(str(answer["complaint"])) if "complaint" in answer else parse(answer)
-    except _NONSENSE as error:
+    except MISSHAPEN as error:
         return complain(_nonsense(error))
 
 
@@ -247,67 +240,26 @@ def _nonsense(error: Exception) -> str:
 
 
 def machine(answer: Answer) -> MachineSeen:
-    """What asking/look.py printed, with its types. Raises OSError with the complaint that came
-    in its place; KeyError, TypeError, ValueError … where it makes no sense.
+    """Read what asking/look.py printed: its keys are the fields of MachineSeen.
+
+    Raises OSError where the answer is a complaint, and one of MISSHAPEN where it makes no sense.
     """
     if "complaint" in answer:
         raise OSError(answer["complaint"])
     if answer["sets"] and not answer["units"]:
         raise OSError("systemd did not say how its units are")
-    return MachineSeen(
-        **{
-            **answer,
-            "sets": {
-                service: SetSeen(
-                    **{
-                        **found,
-                        "files": {
-                            fingerprint: {name: FileSeen(**file) for name, file in there.items()}
-                            for fingerprint, there in found["files"].items()
-                        },
-                    }
-                )
-                for service, found in answer["sets"].items()
-            },
-            "units": {unit: _texts(shown) for unit, shown in answer["units"].items()},
-            "java": _texts(answer["java"]),
-            "links": dict(answer["links"].items()),
-            "meta_properties": _texts(answer["meta_properties"]),
-            "monotonic": float(answer.get("monotonic", 0.0)),
-            "processes": {unit: ProcessSeen(**p) for unit, p in answer["processes"].items()},
-            "folders": {path: FolderSeen(**f) for path, f in answer["folders"].items()},
-            "disks": {
-                path: DiskSeen(**{**d, "options": tuple(d["options"])})
-                for path, d in answer["disks"].items()
-            },
-            "listeners": tuple(Listener(**x) for x in answer["listeners"]),
-            "whole": frozenset(answer["whole"]),
-            "sysctl": {name: Sysctl(**s) for name, s in answer["sysctl"].items()},
-            "journal": tuple(dict(entry.items()) for entry in answer.get("journal", ())),
-            "last_stand": last_stand(answer.get("last_stand")),
-            "ensemble": narrowed(answer.get("ensemble")),
-            "alarms": tuple(alarm(entry) for entry in answer.get("alarms", ())),
-            "identities": {n: _texts(f) for n, f in answer.get("identities", {}).items()},
-            "firewall": firewall(answer.get("firewall")),
-        }
-    )
+    # These two records are other programs', and have other keys than their classes.
+    records = {
+        "last_stand": last_stand(answer.get("last_stand")),
+        "ensemble": narrowed(answer.get("ensemble")),
+    }
+    try:
+        return _machines().validate_python({**answer, **records}, extra="forbid")
+    except ValidationError as error:  # its own text takes several lines
+        first = error.errors()[0]
+        raise ValueError(f"{'.'.join(map(str, first['loc']))}: {first['msg']}") from None
 
 
-def alarm(of: Mapping[str, Any]) -> AlarmSeen:
-    """A cause of a machine's alert service."""
-    return AlarmSeen(
-        cause=str(of["cause"]),
-        sentence=str(of["sentence"]),
-        at=float(of["at"]),
-        unit=str(of["unit"]),
-        over=bool(of.get("over", False)),
-    )
-
-
-def firewall(of: Mapping[str, Any] | None) -> FirewallSeen | None:
-    """A machine's firewall, None where it was not asked for."""
-    return FirewallSeen(**{**of, "beside": tuple(of["beside"])}) if of else None
-
-
-def _texts(found: Mapping[str, Any]) -> dict[str, str]:
-    return {str(name): str(value) for name, value in found.items()}
+@cache
+def _machines() -> TypeAdapter[MachineSeen]:
+    return TypeAdapter(MachineSeen)

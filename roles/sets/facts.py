@@ -13,7 +13,7 @@ import roles
 from asking.ask import command
 from cluster.observed.look_at import asked
 from cluster.observed.seen import MachineSeen
-from cluster.observed.snapshot import machine
+from cluster.observed.snapshot import MISSHAPEN, NONSENSE, machine
 from connect import cluster
 
 
@@ -34,8 +34,8 @@ class Look(FactBase[MachineSeen | None]):
             return machine(json.loads(text)) if text.strip() else None
         except OSError as error:
             raise FactProcessError(f"it could not be looked at: {error}") from error
-        except (KeyError, ValueError, TypeError, AttributeError) as error:
-            raise FactProcessError(f"an answer that makes no sense ({error})") from error
+        except MISSHAPEN as error:
+            raise FactProcessError(f"{NONSENSE} ({error})") from error
 
 
 def read(of: Host) -> MachineSeen | None:

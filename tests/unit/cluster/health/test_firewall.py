@@ -16,6 +16,7 @@ from cluster.observed import snapshot
 from cluster.observed.look_at import WALL
 from cluster.observed.seen import FirewallSeen, MachineSeen, Snapshot
 from cluster.plan.plan import plan
+from tests.unit import snapshots_base as captured
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.network_base import alone
 from tests.unit.verify_base import lab, machine, registry, sets, topics
@@ -36,7 +37,8 @@ def looked(tmp_path: Path, *done: str) -> FirewallSeen:
     rules.write_text(WANTED.files["firewall.nft"])
     script = "\n".join((f"nft -f {rules}", *done, 'exec "$@"'))
     printed = alone("sh", "-ec", script, "sh", sys.executable, "-c", LOOK, str(rules))
-    seen = snapshot.firewall(json.loads(printed))
+    answer = captured.answers("healthy")["machines"]["kafka1"]
+    seen = snapshot.machine({**answer, "firewall": json.loads(printed)}).firewall
     assert seen
     return replace(seen, enabled=True)  # nothing is, on a machine without systemd
 

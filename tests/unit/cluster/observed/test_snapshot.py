@@ -127,6 +127,14 @@ def test_nonsense_of_a_machine_makes_it_unasked(what: str) -> None:
     assert seen.unasked["kafka1"]
 
 
+@pytest.mark.parametrize(("key", "value"), [("synchronised", "perhaps"), ("unheard_of", 1)])
+def test_one_wrong_field_of_a_machine_is_named_in_one_line(key: str, value: object) -> None:
+    answers = captured.answers("healthy")
+    answers["machines"]["kafka1"][key] = value
+    (why,) = snapshot(answers).unasked["kafka1"].splitlines()
+    assert why.startswith(f"an answer that makes no sense (ValueError: {key}: ")
+
+
 @pytest.mark.parametrize("what", NONSENSE)
 def test_nonsense_of_high_watermarks_is_none_at_all(what: str) -> None:
     answers = captured.answers("healthy")
