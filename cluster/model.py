@@ -414,6 +414,24 @@ class Cluster:
         return {**self.nodes, **self.monitors}
 
     @property
+    def all_topics(self) -> dict[str, Topic]:
+        """The inventory's topics and the canary's, by name."""
+        return {**self.topics, self.canary.name: self.canary}
+
+    @property
+    def collectors(self) -> dict[str, Collector]:
+        """The consumers that are Standfast's own, by name."""
+        return {name: c for name, c in self.consumers.items() if isinstance(c, Collector)}
+
+    def in_parts(self, collector: str) -> bool:
+        """Whether each host keeps a part of that collector's sink."""
+        return self.sinks[self.collectors[collector].sink].on_each_host
+
+    def disk_of(self, host: Host) -> int:
+        """The bytes that the inventory declares for a host's disk."""
+        return host.disk or self.promise.disk
+
+    @property
     def services(self) -> list[str]:
         """Every service by name, in the order in which a roll takes them."""
         return [*UNITS, *self.consumers]
@@ -460,6 +478,11 @@ class Cluster:
         """Where the brokers listen."""
         return tuple(self.listeners.values())
 
+    @property
+    def voter_ports(self) -> tuple[int, ...]:
+        """Where the voters listen: for clients, for followers, for elections."""
+        return (self.ports.zookeeper, self.ports.zookeeper_peer, self.ports.zookeeper_election)
+
     def passwords(self) -> dict[str, str]:
         """The passwords themselves. Raises OSError, with a sentence, where one cannot be read."""
         return {
@@ -469,9 +492,14 @@ class Cluster:
         }
 
     @property
+    def brokers(self) -> dict[str, str]:
+        """Every broker as `address:port`, by its host's name."""
+        return {name: f"{host.address}:{self.ports.kafka}" for name, host in self.hosts.items()}
+
+    @property
     def bootstrap(self) -> str:
         """Every broker as `address:port`, joined by commas."""
-        return ",".join(f"{host.address}:{self.ports.kafka}" for host in self.hosts.values())
+        return ",".join(self.brokers.values())
 
     @property
     def zookeeper_connect(self) -> str:

@@ -33,8 +33,8 @@ def listed(words: Iterable[str]) -> str:
     return f"{', '.join(most)} and {last}" if most else last
 
 
-def few(found: Iterable[int], most: int = 8) -> str:
-    """Numbers for a sentence: "0, 1, 2 and 5 more"."""
-    shown = [str(number) for number in found]
+def few(found: Iterable[object], most: int = 8) -> str:
+    """The first `most` numbers or names, for a sentence: "0, 1, 2 and 5 more"."""
+    shown = [str(one) for one in found]
     more = f" and {len(shown) - most} more" if len(shown) > most else ""
     return ", ".join(shown[:most]) + more

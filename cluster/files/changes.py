@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from difflib import SequenceMatcher
 
 SHOWN = 6
+SECRET = "another content (a secret: not shown)"  # all that is said of a secret's change
 
 
 def changes(old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:

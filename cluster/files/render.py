@@ -80,13 +80,24 @@ class FileSet:
 
     @property
     def fingerprint(self) -> str:
-        """SHA-256 over every file's name and content, the first 16 hexadecimal digits of it."""
-        return sha256(json.dumps([self.user, self.digests]))[:KEPT]
+        """The name of the set's folder."""
+        return fingerprint(self.user, self.digests)
+
+    @property
+    def targets(self) -> dict[str, str]:
+        """Where each of the set's links must lead, by the link's path."""
+        current = f"{layout.SETS}/{self.service}/current"
+        return {path: f"{current}/{name}" for name, path in self.links.items()}
 
     @property
     def path(self) -> str:
         """Where the set lies on its host."""
         return f"{layout.SETS}/{self.service}/{self.fingerprint}"
+
+
+def fingerprint(user: str, digests: Mapping[str, str]) -> str:
+    """The first 16 hexadecimal digits of a SHA-256 over a set's user, file names and digests."""
+    return sha256(json.dumps([user, dict(sorted(digests.items()))]))[:KEPT]
 
 
 def sha256(text: str) -> str:
@@ -163,7 +174,7 @@ class _Renderer:
         links: Mapping[str, str] | None = None,
         **values: object,
     ) -> FileSet:
-        files = {name: self.text(service, f"{service}/{name}", **values) for name in names}
+        files = {n: self.text(service, f"{service}/{n}", user=user, **values) for n in names}
         units = [name for name in names if name.endswith(".service")]
         return FileSet(service, next(iter(units), None), user, files, links or _unit_link(*units))
 
@@ -214,14 +225,13 @@ class _Renderer:
 
     def topics(self) -> FileSet:
         cluster = self.cluster
-        topics = [*cluster.topics.values(), cluster.canary]
         # Before that stage anybody could read in ZooKeeper what it takes to guess them.
         passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
         found = self.set_of(
             "topics", "root", "topics.toml",
             bootstrap=cluster.bootstrap.split(","),
             brokers=sorted(h.broker_id for h in cluster.hosts.values()),
-            topics=[(t, settings.topic_settings(cluster, t)) for t in topics],
+            topics=[(t, settings.topic_settings(cluster, t)) for t in cluster.all_topics.values()],
             grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
         )  # fmt: skip
         if not passwords:
@@ -232,8 +242,7 @@ class _Renderer:
         return replace(found, files=files, secrets=frozenset({own}))
 
     def probe(self, machine: Host | Witness) -> FileSet:
-        cluster, ports = self.cluster, self.cluster.ports
-        brokers = [h for h in cluster.hosts.values() if h.name != machine.name]
+        cluster = self.cluster
         rows = settings.broker_settings(cluster, next(iter(cluster.hosts.values())))
         return self.set_of(
             "probe", "standfast-probe", "probe.toml", "standfast-probe.service",
@@ -241,19 +250,16 @@ class _Renderer:
             # Its own restarts it does not see: it counts from its first look.
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
             zookeeper_peers=self._zookeepers(machine, own=False),
-            kafka_peers=[f"{h.address}:{ports.kafka}" for h in brokers],
+            kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
             min_isr=_min_isr(rows),
         )  # fmt: skip
 
     def alert(self, machine: Machine) -> FileSet:
-        user, unit = "standfast-alert", "standfast-alert.service"
-        files = {
-            "alert.toml": self.text("alert", "alert/alert.toml", machine=machine),
-            unit: self.text("alert", f"alert/{unit}", machine=machine, user=user),
-        }
+        user = "standfast-alert"
+        found = self.set_of("alert", user, "alert.toml", "standfast-alert.service", machine=machine)
         # A webhook's address may be all that it takes to write to it.
         secrets = frozenset({"alert.toml"} if self.cluster.alert.webhook else ())
-        return FileSet("alert", unit, user, files, _unit_link(unit), secrets)
+        return replace(found, secrets=secrets)
 
     def metrics(self, machine: Host | Witness) -> FileSet:
         names = ("web.yml", "standfast-metrics.service")
@@ -273,20 +279,14 @@ class _Renderer:
             own = {"alertmanager.yml": machine.alertmanager.read_text("utf-8")}
             routes = replace(routes, files={**routes.files, **own}, secrets=frozenset(own))
         scrape = rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}")
-        users = {"sysusers.conf": layout.USERS}
+        alerts, users = rules.rules(cluster), {"sysusers.conf": layout.USERS}
         return [
             self.set_of("base", "root", *users, links=users, voter=False, broker=False),
             *([self.firewall(of_monitor(cluster, wall, machine))] if wall else []),
             self.alert(machine),
             replace(shown, files={**shown.files, "page.toml": page(cluster, machine)}),
             routes,
-            service(
-                "prometheus",
-                "prometheus.yml",
-                "rules.yml",
-                rules=rules.rules(cluster),
-                scrape=scrape,
-            ),
+            service("prometheus", "prometheus.yml", "rules.yml", rules=alerts, scrape=scrape),
         ]
 
     def guardian(self, machine: Host) -> FileSet:

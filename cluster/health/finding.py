@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+DEPLOY = "make deploy"  # the remedy of many findings
+
 
 @dataclass(frozen=True)
 class Finding:

@@ -13,7 +13,7 @@ from itertools import zip_longest
 from cluster.files.difference import properties
 from cluster.files.entrances import LOOPBACK, listens
 from cluster.files.layout import FIREWALL, KAFKA, SYSCTL
-from cluster.health.finding import Finding
+from cluster.health.finding import DEPLOY, Finding
 from cluster.model import UNITS, Cluster, Host, Monitor, Node
 from cluster.observed.seen import ClockSeen, DiskSeen, MachineSeen
 from cluster.releases import RELEASES
@@ -21,8 +21,7 @@ from cluster.settings import disk
 from cluster.settings.values import demand
 from cluster.sizes import show_size
 
-DEPLOY = "make deploy"
-ZOOKEEPER = "zookeeper.service"
+ZOOKEEPER = UNITS["zookeeper"]
 MOST_OFF = 0.5  # seconds
 GOOD = {"ext4", "xfs"}
 # A power cut may lose what was flushed, or write data after what names it.
@@ -33,11 +32,8 @@ def versions(seen: MachineSeen) -> list[Finding]:
     """Java and Python are those of a release that Standfast knows."""
     release = RELEASES.get(seen.release)
     if release is None:
-        return [
-            Finding(
-                "release", " or ".join(RELEASES), seen.release or "unknown", "cat /etc/os-release"
-            )
-        ]
+        known = " or ".join(RELEASES)
+        return [Finding("release", known, seen.release or "unknown", "cat /etc/os-release")]
     found = []
     if seen.python != release.python:
         found.append(Finding("python3", release.python, seen.python, "python3 --version"))
@@ -102,7 +98,7 @@ def synchronised(seen: MachineSeen) -> list[Finding]:
 
 def large_enough(cluster: Cluster, host: Host, path: str, seen: MachineSeen) -> list[Finding]:
     """The disk is at least as large as the inventory declares."""
-    here, declared = seen.disks.get(path), host.disk or cluster.promise.disk
+    here, declared = seen.disks.get(path), cluster.disk_of(host)
     if here is None:
         return [Finding(path, "a directory", "none", DEPLOY)]
     if here.size >= declared:
@@ -148,12 +144,9 @@ def file_system(path: str, seen: MachineSeen) -> list[Finding]:
         return [Finding(path, "a directory", "none", DEPLOY)]
     unsafe = [option for option in here.options if option in UNSAFE]
     if unsafe:
-        where = (
-            f"findmnt -T {path}; take it out of /etc/fstab: a power cut loses what was acknowledged"
-        )
-        return [
-            Finding(path, "barriers, and data=ordered", f"mounted with {', '.join(unsafe)}", where)
-        ]
+        now, why = f"mounted with {', '.join(unsafe)}", "a power cut loses what was acknowledged"
+        where = f"findmnt -T {path}; take it out of /etc/fstab: {why}"
+        return [Finding(path, "barriers, and data=ordered", now, where)]
     if here.kind in GOOD:
         return []
     hidden = bool(seen.container) and here.kind == "overlay"
@@ -169,7 +162,7 @@ def firewall(seen: MachineSeen) -> list[Finding]:
     """The rules that are loaded are those of the file in use, and will be after a boot."""
     if (here := seen.firewall) is None or here.holds:
         return []
-    if here.loaded and here.loaded == (here.meant or here.loaded):
+    if here.as_meant:
         return [Finding(FIREWALL, "enabled", "not loaded at the next boot", DEPLOY)]
     both = zip_longest(here.meant.splitlines(), here.loaded.splitlines(), fillvalue="")
     meant, loaded = next((m, x) for m, x in both if m != x) if here.loaded else ("", "")
@@ -181,9 +174,7 @@ def firewall(seen: MachineSeen) -> list[Finding]:
 def other_firewalls(cluster: Cluster, seen: MachineSeen) -> list[Finding]:
     """No other firewall filters beside ours: a packet must pass both."""
     beside = seen.firewall.beside if seen.firewall else ()
-    ours = cluster.ports
-    voters = (ours.zookeeper, ours.zookeeper_peer, ours.zookeeper_election)
-    ports = ", ".join(map(str, (*cluster.kafka_ports, *voters, ours.metrics)))
+    ports = ", ".join(map(str, (*cluster.kafka_ports, *cluster.voter_ports, cluster.ports.metrics)))
     close = {"ufw": "ufw disable", "firewalld": "systemctl disable --now firewalld"}
     return [
         Finding(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from cluster.health.finding import Finding
-from cluster.model import UNITS, Cluster, Collector
+from cluster.model import UNITS, Cluster
 
 # For each service that has metrics, one that it always has.
 SIGNS = {
@@ -19,9 +19,7 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
     """What node_exporter serves on a machine has the metrics of each unit that is `running`."""
     agents = cluster.agents(name) if UNITS["probe"] in running else {}  # it reads them
     signs = SIGNS | {of: f'standfast_agent_up{{server="{of}"}} 1' for of in agents}
-    for one in cluster.consumers.values():
-        if isinstance(one, Collector):
-            signs[one.name] = f'standfast_collector_sink_up{{collector="{one.name}"}}'
+    signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.collectors}
     signs["metrics"] = "node_textfile_scrape_error 0"
     return [
         Finding(f"metrics of {service}", signs[service], "none", f"journalctl -u {unit}; fab plan")

@@ -144,10 +144,8 @@ def one_cluster(
     name: str, seen: Registry, meta_properties: Mapping[str, str], broker_id: int
 ) -> list[Finding]:
     """The data on the host `name` is of the cluster that ZooKeeper knows, and of this broker."""
-    where = (
-        f"{META} on {name}; never delete it: another broker's disk is mounted there, "
-        "or ZooKeeper was wiped"
-    )
+    why = "another broker's disk is mounted there, or ZooKeeper was wiped"
+    where = f"{META} on {name}; never delete it: {why}"
     found = []
     known = seen.cluster_id or seen.complaint or "no cluster id"
     here = meta_properties.get("cluster.id") or "none"
@@ -174,8 +172,7 @@ def knows_all(
     """
     if seen.complaint:
         return answers(name, seen)
-    port = cluster.ports.kafka
-    wanted = {h.broker_id: f"{h.address}:{port}" for h in cluster.hosts.values()}
+    wanted = {cluster.hosts[host].broker_id: at for host, at in cluster.brokers.items()}
     unlike = {number for number, _ in wanted.items() ^ seen.brokers.items()}
     apart = sorted(unlike - {but and but.broker_id} - cluster.dead_brokers)
     if not apart:

@@ -5,17 +5,17 @@ Questions to what was seen over SSH, each answered with findings; pure, as clust
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping
+from itertools import zip_longest
 
 from cluster.files import unitfile
+from cluster.files.changes import SECRET
 from cluster.files.difference import Difference, difference
 from cluster.files.layout import SETS
-from cluster.files.render import KEPT, FileSet, sha256
-from cluster.health.finding import Finding
+from cluster.files.render import FileSet, fingerprint
+from cluster.health.finding import DEPLOY, Finding
 from cluster.observed.seen import FileSeen, MachineSeen, SetSeen, texts
 
-DEPLOY = "make deploy"
 EXPOSURE = 2.0  # how much a unit may be able to do, as `systemd-analyze security` rates it: 0 to 10
 
 
@@ -25,24 +25,20 @@ EXPOSURE = 2.0  # how much a unit may be able to do, as `systemd-analyze securit
 def active(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """Every service runs, and will after a boot."""
     found = []
-    for wanted in _services(sets):
-        shown = seen.units.get(wanted.unit or "", {})
-        state = (
-            shown.get("ActiveState", "unknown"),
-            shown.get("UnitFileState", "") or "not installed",
-        )
-        if state != ("active", "enabled"):
-            now = f"{state[0]} ({shown.get('SubState', '')}), {state[1]}"
-            where = f"journalctl -u {wanted.unit}; {DEPLOY} starts and enables it"
-            found.append(Finding(f"{wanted.unit}", "active, enabled", now, where))
+    for unit in _services(sets):
+        if not (seen.runs(unit) and seen.is_enabled(unit)):
+            shown = seen.units.get(unit, {})
+            state = f"{shown.get('ActiveState', 'unknown')} ({shown.get('SubState', '')})"
+            now = f"{state}, {shown.get('UnitFileState') or 'not installed'}"
+            where = f"journalctl -u {unit}; {DEPLOY} starts and enables it"
+            found.append(Finding(unit, "active, enabled", now, where))
     return found
 
 
 def supervised(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """systemd holds every property as the unit in use sets it."""
     found = []
-    for wanted in _services(sets):
-        unit = wanted.unit or ""
+    for unit, wanted in _services(sets).items():
         shown = seen.units.get(unit, {})
         if shown.get("LoadState") != "loaded":
             found.append(Finding(unit, "a unit that systemd knows", "none", DEPLOY))
@@ -62,7 +58,7 @@ def current(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """
     found = []
     for wanted in sets:
-        here = seen.sets.get(wanted.service) or SetSeen()
+        here = seen.set_of(wanted.service)
         names = {"staged": here.staged, "current": here.current}
         names |= {"running": here.running} if wanted.unit else {}
         if here.staged and all(_same(here, value, here.staged) for value in names.values()):
@@ -98,7 +94,7 @@ def _changed(here: SetSeen) -> list[str]:
 
 def _unit(wanted: FileSet, seen: MachineSeen) -> str:
     """The text of the unit in use; as rendered where it cannot be read."""
-    here = seen.sets.get(wanted.service) or SetSeen()
+    here = seen.set_of(wanted.service)
     unit = here.files.get(here.current or "", {}).get(wanted.unit or "")
     return unit.text if unit and unit.text else wanted.files[wanted.unit or ""]
 
@@ -106,8 +102,7 @@ def _unit(wanted: FileSet, seen: MachineSeen) -> str:
 def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """Every process has the limits that its unit asks for."""
     found = []
-    for wanted in _services(sets):
-        unit = wanted.unit or ""
+    for unit, wanted in _services(sets).items():
         process, text = seen.processes.get(unit), _unit(wanted, seen)
         if process is None:
             found.append(Finding(unit, "a running process", "none", f"journalctl -u {unit}"))
@@ -162,7 +157,7 @@ def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """The staged files equal what the inventory renders, and nobody edited what is in use."""
     found = []
     for wanted in sets:
-        here = seen.sets.get(wanted.service) or SetSeen()
+        here = seen.set_of(wanted.service)
         there = here.files.get(here.staged or "", {})
         differs = [
             name for name in sorted(wanted.files.keys() | there) if _differs(wanted, there, name)
@@ -176,12 +171,8 @@ def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             digests = {n: f.digest for n, f in here.files.get(here.current, {}).items()}
             # An older probe runs as root until its roll.
             if here.current not in (fingerprint(user, digests) for user in (wanted.user, "root")):
-                where = f"{DEPLOY}, then restart what runs on it"
-                found.append(
-                    Finding(
-                        f"{folder}/current", "files of its fingerprint", "edited by hand", where
-                    )
-                )
+                what, where = f"{folder}/current", f"{DEPLOY}, then restart what runs on it"
+                found.append(Finding(what, "files of its fingerprint", "edited by hand", where))
     return found
 
 
@@ -196,13 +187,12 @@ def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]
     if name not in wanted.files:
         return "no such file", "a file that was not rendered"
     if name in wanted.secrets or there.text is None:
-        return "the rendered secret", "another content (a secret: not shown)"
+        return "the rendered secret", SECRET
     ours, theirs = wanted.files[name].splitlines(), there.text.splitlines()
-    for number in range(max(len(ours), len(theirs))):
-        line = [text[number] if number < len(text) else None for text in (ours, theirs)]
+    for number, line in enumerate(zip_longest(ours, theirs), start=1):
         if line[0] != line[1]:
             shown = ["the end of the file" if text is None else repr(text) for text in line]
-            return f"line {number + 1}: {shown[0]}", shown[1]
+            return f"line {number}: {shown[0]}", shown[1]
     return "its line ends", "others"
 
 
@@ -210,9 +200,8 @@ def links(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """Where the system looks for a file, a link leads to the set in use."""
     found = []
     for wanted in sets:
-        for name, path in wanted.links.items():
-            target, actual = f"{SETS}/{wanted.service}/current/{name}", seen.links.get(path)
-            if actual != target:
+        for path, target in wanted.targets.items():
+            if (actual := seen.links.get(path)) != target:
                 now = actual or "no link"
                 found.append(Finding(path, f"a link to {target}", now, f"ls -l {path}; {DEPLOY}"))
     return found
@@ -222,20 +211,18 @@ def guarded(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """A secret can be read by its service alone; nobody but root writes a file of a set."""
     found = []
     for wanted in sets:
-        here = seen.sets.get(wanted.service) or SetSeen()
+        here = seen.set_of(wanted.service)
         for folder, there in here.files.items():
             for name, file in there.items():
                 path = f"{SETS}/{wanted.service}/{folder}/{name}"
+                now = f"{file.owner} {file.mode:04o}"
                 if name in wanted.secrets:
                     if file.mode & 0o077 or file.owner not in (wanted.user, "root"):
-                        now = f"{file.owner} {file.mode:04o}"
                         where = f"chmod 400 {path}; others may have read it: change the password"
                         found.append(Finding(path, f"{wanted.user} 0400", now, where))
                 elif file.mode & 0o022 or file.owner != "root":
-                    now = f"{file.owner} {file.mode:04o}"
-                    found.append(
-                        Finding(path, "root 0644", now, f"chown root {path}; chmod 644 {path}")
-                    )
+                    where = f"chown root {path}; chmod 644 {path}"
+                    found.append(Finding(path, "root 0644", now, where))
     return found
 
 
@@ -258,10 +245,6 @@ def unpacked(expected: Iterable[str], seen: MachineSeen) -> list[Finding]:
     return [Finding(path, "unpacked to its end", "not", DEPLOY) for path in missing]
 
 
-def _services(sets: Iterable[FileSet]) -> list[FileSet]:
-    return [wanted for wanted in sets if wanted.unit]
-
-
-def fingerprint(user: str, digests: Mapping[str, str]) -> str:
-    """The fingerprint of a set with these files, as cluster.files.render.FileSet has it."""
-    return sha256(json.dumps([user, dict(sorted(digests.items()))]))[:KEPT]
+def _services(sets: Iterable[FileSet]) -> dict[str, FileSet]:
+    """The sets that a process runs on, by unit."""
+    return {wanted.unit: wanted for wanted in sets if wanted.unit}

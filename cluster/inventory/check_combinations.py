@@ -32,10 +32,7 @@ def _sound(d: Draft, path: str, overrides: Mapping[str, str]) -> dict[str, str]:
 
 def _brokers(d: Draft) -> dict[str, str]:
     assert d.kafka is not None and d.promise is not None
-    facts = {
-        **promise_facts(d.promise.retention_days, d.promise.outage_days),
-        "replication": min(3, len(d.hosts)),
-    }
+    facts = promise_facts(d.promise, len(d.hosts))
     return broker_defaults(facts, _sound(d, KAFKA, d.kafka.settings))
 
 

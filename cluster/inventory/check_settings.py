@@ -61,7 +61,8 @@ def check(d: Draft) -> dict[str, str]:
             )
     if d.raw.get("security") is None and d.lab is None:
         found.add("security", OPEN)
-    facts = _facts(d)
+    # A promise that cannot be read is a problem already.
+    facts = promise_facts(d.promise, len(d.hosts)) if d.promise else None
     for kind, path, overrides in d.overrides():
         for name in overrides:
             _setting(d, found, kind, path, overrides, name, facts)
@@ -95,13 +96,6 @@ def _racks(d: Draft, found: _Findings) -> None:
             f"must stand in at least {copies} racks, stand in {len(racks)}: one of them could take"
             " every copy that was in sync",
         )
-
-
-def _facts(d: Draft) -> dict[str, object] | None:
-    if d.promise is None:
-        return None  # what was promised cannot be read, and that is a problem already
-    promised = promise_facts(d.promise.retention_days, d.promise.outage_days)
-    return {**promised, "replication": min(3, len(d.hosts))}
 
 
 def _setting(

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from cluster.maintenance.needs import Needs, some
+from cluster.health.servers import leading
+from cluster.maintenance.needs import SHOWN, Needs
 from cluster.model import Cluster, Witness
-from cluster.observed.seen import MachineSeen, SetSeen, Snapshot
+from cluster.observed.seen import MachineSeen, Snapshot
 from cluster.roll.due import MACHINE, PACKAGES, Due, Kind
+from cluster.words import few
 
 DAY = 86_400.0  # seconds for which an interrupted `fab reboot all` is gone on with
 SERVERS = ("zookeeper", "kafka")
@@ -40,31 +42,28 @@ def patches(cluster: Cluster, seen: Snapshot, needs: Mapping[str, Needs]) -> lis
     found = []
     for name, of in needs.items():
         if of.upgrades:
-            why = f"{len(of.upgrades)} to upgrade: {some(of.upgrades)}"
+            why = f"{len(of.upgrades)} to upgrade: {few(of.upgrades, SHOWN)}"
             found.append(_whole(seen, name, PACKAGES, "install", why))
         elif of.reboot:
             found.append(_whole(seen, name, MACHINE, "reboot", of.reboot))
         elif name in seen.machines:
             found += [
-                restart(seen.machines[name], name, service, unit, f"it uses the old {some(files)}")
+                restart(seen.machines[name], name, service, unit, f"it uses the old {files}")
                 for service, unit in cluster.units(name).items()
-                if (files := tuple(f.rpartition("/")[2] for f in of.replaced.get(unit, ())))
+                if (files := few((f.rpartition("/")[2] for f in of.replaced.get(unit, ())), SHOWN))
             ]
     return found
 
 
 def restart(machine: MachineSeen, host: str, service: str, unit: str, why: str) -> Due:
     """A restart of a service with the set that it has."""
-    here = machine.sets.get(service, SetSeen())
-    down = machine.units.get(unit, {}).get("ActiveState", "active") != "active"
-    current = here.current or ""
-    return Due(host, service, unit, "restart", current, here.good, (why,), down=down)
+    here, down = machine.set_of(service), machine.is_down(unit)
+    return Due(host, service, unit, "restart", here.current or "", here.good, (why,), down=down)
 
 
 def _whole(seen: Snapshot, host: str, service: str, kind: Kind, why: str) -> Due:
-    units = seen.machines[host].units if host in seen.machines else {}
-    states = [units.get(f"{server}.service", {}).get("ActiveState") for server in SERVERS]
-    down = host in seen.machines and "active" not in states
+    machine = seen.machines.get(host)
+    down = machine is not None and not any(machine.runs(f"{of}.service") for of in SERVERS)
     return Due(host, service, "", kind, "", None, (why,), down=down)
 
 
@@ -72,7 +71,6 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
     """Which comes next: what is left of a machine that was begun; the witnesses; last the machine
     of Kafka's controller, and before it that of ZooKeeper's leader.
     """
-    leaders = [name for name, voter in seen.voters.items() if voter.state == "leader"]
     machines, services = list(cluster.machines), [PACKAGES, MACHINE, *cluster.services]
 
     def rank(step: Due) -> tuple[object, ...]:
@@ -80,7 +78,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
         return (
             step.kind == "install",
             getattr(host, "broker_id", None) == seen.registry.controller,
-            step.host in leaders,
+            step.host in leading(seen.voters),
             not isinstance(host, Witness),
             machines.index(step.host),
             services.index(step.service),

@@ -8,6 +8,7 @@ from typing import Any
 
 from cluster.files.layout import DATA
 from cluster.observed.seen import MachineSeen
+from cluster.words import few
 
 LIBC = "libc.so"
 SHOWN = 3  # names in a sentence
@@ -37,7 +38,7 @@ def needs(answer: Mapping[str, Any]) -> Needs:
     if not why and any(LIBC in file for files in replaced.values() for file in files):
         why = "libc was replaced, and every process uses it"
     if not why and answer["asked"]:
-        why = f"{some(answer['asked_by']) or 'a package'} asked for it (/run/reboot-required)"
+        why = f"{few(answer['asked_by'], SHOWN) or 'a package'} asked for it (/run/reboot-required)"
     upgrades = tuple(answer["upgrades"])
     return Needs(str(answer["boot"]), float(answer["up"]), upgrades, replaced, why)
 
@@ -54,9 +55,3 @@ def aside(machine: MachineSeen) -> dict[str, int]:
     folder.
     """
     return {path: disk.used for path, disk in machine.disks.items() if path != DATA}
-
-
-def some(names: tuple[str, ...] | list[str]) -> str:
-    """Names for a sentence: "a, b, c and 4 more"."""
-    more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-    return ", ".join(names[:SHOWN]) + more

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from cluster.files.difference import SERVER, properties
 from cluster.files.layout import PROGRAMS
-from cluster.observed.seen import MachineSeen, SetSeen, texts
+from cluster.observed.seen import MachineSeen, texts
 from cluster.settings.protocol import PROTOCOL, newest
 
 # An archive's folder is named after its version and its contents (dist/artifacts.py).
@@ -29,7 +29,7 @@ def files(seen: MachineSeen, service: str) -> Mapping[str, str]:
     """The files that a service runs on, or would; none where it never served: that may be mended
     by any change.
     """
-    here = seen.sets.get(service, SetSeen())
+    here = seen.set_of(service)
     return texts(here, here.running or here.current) if here.good else {}
 
 

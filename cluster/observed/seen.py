@@ -169,6 +169,11 @@ class SetSeen:
     started: str | None = None
     files: Mapping[str, Mapping[str, FileSeen]] = field(default_factory=dict)
 
+    @property
+    def installed(self) -> bool:
+        """Whether a deploy ever brought this service to the machine."""
+        return bool(self.staged or self.current)
+
 
 @dataclass(frozen=True)
 class ProcessSeen:
@@ -256,7 +261,12 @@ class FirewallSeen:
     @property
     def holds(self) -> bool:
         """Whether the file in use is what holds, now and after a boot."""
-        return self.enabled and bool(self.loaded) and self.loaded == (self.meant or self.loaded)
+        return self.enabled and self.as_meant
+
+    @property
+    def as_meant(self) -> bool:
+        """Whether rules are loaded, and are not known to differ from the file in use."""
+        return bool(self.loaded) and self.loaded == (self.meant or self.loaded)
 
 
 @dataclass(frozen=True)
@@ -301,9 +311,23 @@ class MachineSeen:
     identities: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     firewall: FirewallSeen | None = None
 
+    def set_of(self, service: str) -> SetSeen:
+        """The sets of a service; an empty SetSeen where the machine has none."""
+        return self.sets.get(service, SetSeen())
+
     def runs(self, unit: str) -> bool:
         """Whether systemd calls the unit active."""
         return self.units.get(unit, {}).get("ActiveState") == "active"
+
+    def is_down(self, unit: str) -> bool:
+        """Whether systemd says that the unit is not active. A unit that systemd did not tell of is
+        not down, because a roll's gate opens wider for one that is.
+        """
+        return self.units.get(unit, {}).get("ActiveState", "active") != "active"
+
+    def is_enabled(self, unit: str) -> bool:
+        """Whether the unit starts at boot."""
+        return self.units.get(unit, {}).get("UnitFileState") == "enabled"
 
 
 @dataclass(frozen=True)
@@ -341,6 +365,10 @@ class Snapshot:
     def overridden(self, host: str) -> OverridesSeen:
         """The dynamic settings of a host's broker."""
         return self.overrides.get(host) or OverridesSeen(complaint=NOT_ASKED)
+
+    def served(self, service: str) -> bool:
+        """Whether the service was ever healthy on one of the machines that were looked at."""
+        return any(machine.set_of(service).good for machine in self.machines.values())
 
     def silence(self, name: str) -> str:
         """Why a machine could not be looked at; "" where it was."""

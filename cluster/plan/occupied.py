@@ -13,7 +13,7 @@ from cluster.files.layout import DATA, KAFKA, SETS
 from cluster.files.render import FileSet
 from cluster.model import UNITS, Cluster
 from cluster.observed.look_at import LOST, PLACES
-from cluster.observed.seen import MachineSeen, SetSeen
+from cluster.observed.seen import MachineSeen
 from cluster.plan.refused import Refusal
 from cluster.releases import RELEASES
 
@@ -26,7 +26,7 @@ def refusals(
     """What a first deploy onto these machines is refused for."""
     found = _other_clusters(seen)
     for name, machine in seen.items():
-        new = [s for s in sets[name] if machine.sets.get(s.service, SetSeen()).current is None]
+        new = [s for s in sets[name] if machine.set_of(s.service).current is None]
         found += [
             Refusal((name,), f"{name}: {what}", old, wanted, why, instead)
             for what, old, wanted, why, instead in _of_machine(cluster, name, new, machine)
@@ -78,7 +78,7 @@ def _other_clusters(seen: Mapping[str, MachineSeen]) -> list[Refusal]:
     """The hosts whose data are of another cluster than the others' are."""
     ids = {n: i for n, m in seen.items() if (i := m.meta_properties.get("cluster.id"))}
     # Where it served once counts more than where a disk merely lies.
-    served = [ids[name] for name in ids if seen[name].sets.get("kafka", SetSeen()).good]
+    served = [ids[name] for name in ids if seen[name].set_of("kafka").good]
     common = Counter([*served, *served, *served, *ids.values()]).most_common(1)
     why = "its data are another cluster's, and no broker of this one starts on them"
     instead = f"move {DATA} away there: it gets its copies from the others"

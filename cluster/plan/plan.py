@@ -8,16 +8,16 @@ from datetime import UTC, datetime
 from difflib import unified_diff
 from typing import Any
 
-from cluster.files.layout import SETS
+from cluster.files.changes import SECRET
 from cluster.files.render import FileSet
 from cluster.health.servers import strangers
 from cluster.model import Cluster
 from cluster.observed.look_at import WALL
-from cluster.observed.seen import BARE, SetSeen, Snapshot, texts
+from cluster.observed.seen import BARE, Snapshot, texts
 from cluster.plan import last_stand, occupied, upgrade
 from cluster.plan.fold import Told, folded
 from cluster.plan.refused import Refusal, refusals
-from cluster.plan.steps import SECRET, Change, Step, sentence, steps
+from cluster.plan.steps import Change, Step, sentence, steps
 from cluster.renewal.certificates import authorities, due
 from cluster.roll.due import not_staged
 from cluster.roll.without import held_back
@@ -111,7 +111,7 @@ def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
     for (host, service), wanted in not_staged(sets, seen).items():
         if host in bare:
             continue
-        here = seen.machines[host].sets.get(service, SetSeen())
+        here = seen.machines[host].set_of(service)
         there = here.files.get(here.staged or "", {})
         old = texts(here, here.staged)
         for name in sorted(old.keys() | wanted.files.keys()):
@@ -136,9 +136,9 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
         if machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
             found.append(Mend((host,), "the firewall: is taken away, the inventory has none"))
         for wanted in sets[host] if host not in bare else []:
-            here = machine.sets.get(wanted.service, SetSeen())
-            for name, path in wanted.links.items():
-                if machine.links.get(path) != f"{SETS}/{wanted.service}/current/{name}":
+            here = machine.set_of(wanted.service)
+            for path, target in wanted.targets.items():
+                if machine.links.get(path) != target:
                     found.append(Mend((host,), f"{path}: is linked to the set in use"))
             if wanted.unit is None:
                 continue
@@ -147,8 +147,7 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
                     found.append(Mend((host,), f"{wanted.unit}: is started for the first time"))
                 elif here.current == wanted.fingerprint:
                     found.append(Mend((host,), f"{wanted.unit}: does not run, and is started"))
-            enabled = machine.units.get(wanted.unit, {}).get("UnitFileState") == "enabled"
-            if here.good is not None and not enabled:
+            if here.good is not None and not machine.is_enabled(wanted.unit):
                 found.append(Mend((host,), f"{wanted.unit}: is started at boot again"))
     return folded(found)
 
@@ -179,8 +178,7 @@ def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
         return Change(f"{topic}: {what}: {old or 'no limit'} -> {new}", old=old, new=new)
     if change["kind"] == "partitions":
         return Change(f"{topic}: partitions: {old} -> {new}", change["why"])
-    about = {**cluster.topics, cluster.canary.name: cluster.canary}
-    rows = settings.topic_settings(cluster, about[topic])
+    rows = settings.topic_settings(cluster, cluster.all_topics[topic])
     why = next((sentence(row.reason) for row in rows if row.name == what), "")
     shown = f"{topic}: {what}: {old or 'not set on the topic'} -> {new}"
     return Change(shown, why, setting=what, old=old, new=new)
@@ -248,13 +246,9 @@ def _machines(seen: Snapshot) -> dict[str, str]:
 def _servers(seen: Snapshot) -> dict[str, str]:
     """What the servers could not be asked, where they were ever started, and why."""
     found = {}
-
-    def served(service: str) -> bool:
-        return any(m.sets.get(service, SetSeen()).good for m in seen.machines.values())
-
-    if (why := seen.topics.complaint or seen.topics.unset) and served("kafka"):
+    if (why := seen.topics.complaint or seen.topics.unset) and seen.served("kafka"):
         found["topics"] = why
-    if seen.registry.complaint and served("zookeeper"):
+    if seen.registry.complaint and seen.served("zookeeper"):
         found["registered brokers"] = seen.registry.complaint
     for host, there in seen.overrides.items():
         machine = seen.machines.get(host)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from cluster.files.changes import changes, line_changes
+from cluster.files.changes import SECRET, changes, line_changes
 from cluster.files.difference import SERVER, properties, takes
 from cluster.files.render import FileSet
 from cluster.model import Cluster, Host, Witness
@@ -26,7 +26,6 @@ KINDS = {
     "consumer.properties": "consumer",
     "producer.properties": "producer",
 }
-SECRET = "another content (a secret: not shown)"
 RANK = {"restart": 0, "apply": 1, "confirm": 2}
 
 
@@ -78,7 +77,7 @@ def after(machine: MachineSeen, sets: Sequence[FileSet]) -> MachineSeen:
     """The machine as it would be once every one of its sets is staged."""
     staged = {}
     for wanted in sets:
-        here = machine.sets.get(wanted.service, SetSeen())
+        here = machine.set_of(wanted.service)
         files = {
             name: FileSeen(digest, 0, "", None if name in wanted.secrets else wanted.files[name])
             for name, digest in wanted.digests.items()

@@ -16,7 +16,7 @@ from cluster.files.render import FileSet
 from cluster.health import machines as health
 from cluster.health.finding import Finding
 from cluster.model import Cluster, Host, Machine, Witness
-from cluster.observed.seen import MachineSeen, SetSeen
+from cluster.observed.seen import MachineSeen
 from cluster.plan.refused import Refusal
 from cluster.words import listed
 
@@ -106,13 +106,17 @@ def large_enough(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding
     return health.large_enough(cluster, machine, DATA, seen.machine)
 
 
+def room(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """The disk has room for what is promised."""
+    return health.room(cluster, DATA, seen.machine)
+
+
+def file_system(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """The file system keeps what was flushed."""
+    return health.file_system(DATA, seen.machine)
+
+
 # --- what is there already ---
-
-
-def ours(seen: MachineSeen, service: str) -> bool:
-    """Whether Standfast was deployed there: then its units, data and ports are no surprise."""
-    here = seen.sets.get(service, SetSeen())
-    return bool(here.staged or here.current)
 
 
 def others(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
@@ -130,10 +134,10 @@ def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
     if seen.running:
         return []
     found, meta = {}, seen.machine.meta_properties
-    if meta and not ours(seen.machine, "kafka"):
+    if meta and not seen.machine.set_of("kafka").installed:
         there = f"broker {meta.get('broker.id', '?')} of cluster {meta.get('cluster.id', '?')}"
         found[KAFKA] = there
-    if seen.machine.myid and not ours(seen.machine, "zookeeper"):
+    if seen.machine.myid and not seen.machine.set_of("zookeeper").installed:
         found[ZOOKEEPER] = f"voter {seen.machine.myid} of some ensemble"
     look = "whose are they? Move them away, or take another machine"
     return [Finding(path, "no data", whose, look) for path, whose in found.items()]
@@ -141,9 +145,9 @@ def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 def places(cluster: Cluster, machine: Machine) -> dict[int, str]:
     """The ports that others must reach on a machine, each with its service."""
-    numbers = cluster.ports
-    voting = (numbers.zookeeper, numbers.zookeeper_peer, numbers.zookeeper_election)
-    found = dict.fromkeys(voting, "zookeeper") if machine.name in cluster.voters else {}
+    found = dict.fromkeys(
+        cluster.voter_ports if machine.name in cluster.voters else (), "zookeeper"
+    )
     kafka = dict.fromkeys(cluster.kafka_ports, "kafka")
     return {**found, **kafka} if isinstance(machine, Host) else found
 
@@ -220,18 +224,8 @@ CHECKS = (
     Check("machine", "namespaces for the units' sandbox", sandbox),
     Check("machine", "clock synchronised", lambda c, m, s: health.synchronised(s.machine)),
     Check("machine", "disk as large as declared", large_enough, "hosts"),
-    Check(
-        "machine",
-        "room for what is promised",
-        lambda c, m, s: health.room(c, DATA, s.machine),
-        "hosts",
-    ),
-    Check(
-        "machine",
-        "ext4 or XFS, with barriers",
-        lambda c, m, s: health.file_system(DATA, s.machine),
-        "hosts",
-    ),
+    Check("machine", "room for what is promised", room, "hosts"),
+    Check("machine", "ext4 or XFS, with barriers", file_system, "hosts"),
     Check("there", "units, ports and places free", others),
     Check("there", "no data of another cluster", data),
     Check("noted", "apt is free", installing),

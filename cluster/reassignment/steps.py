@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from cluster.health.machines import nearly_full
 from cluster.reassignment.spread import Copies, Move
-from cluster.settings.disk import LEAST_FREE
 from cluster.sizes import show_size
 
 AT_ONCE = 2  # partitions in a step: each has its leader confirmed anew, which holds up its records
@@ -43,17 +43,22 @@ def too_few(partitions: Iterable[Copies], brokers: int) -> str:
     return f"{most.topic} keeps {len(most.replicas)} copies, and {brokers} brokers would be left"
 
 
+def coming(moves: Iterable[Move]) -> Counter[int]:
+    """The bytes that the moves copy to each broker, by its id."""
+    found = Counter[int]()
+    for move in moves:
+        found.update(dict.fromkeys(move.filled, move.of.size))
+    return found
+
+
 def too_full(moves: Sequence[Move], disks: Mapping[int, tuple[int, int]]) -> dict[int, str]:
     """The brokers whose disk would not hold what comes, with a tenth free, and why; `disks` are
     their sizes and what is free, in bytes.
     """
-    comes = Counter[int]()
-    for move in moves:
-        comes.update(dict.fromkeys(move.filled, move.of.size))
     found = {}
-    for broker, more in comes.items():
+    for broker, more in coming(moves).items():
         size, free = disks.get(broker, (0, 0))
-        if free - more < LEAST_FREE * size or not size:
+        if nearly_full(free - more, size) or not size:
             found[broker] = (
                 f"{show_size(more)} come, {show_size(free)} of {show_size(size)} are free, "
                 "and a tenth must stay so"

@@ -33,7 +33,7 @@ def forgotten(topics: TopicsSeen) -> list[str]:
     return [
         name
         for name in limited_topics(topics)
-        if not any(set(p.replicas) - set(p.isr) for p in topics.topics[name].partitions)
+        if not any(p.behind for p in topics.topics[name].partitions)
     ]
 
 

@@ -7,14 +7,14 @@ meanwhile, the old one must not live on beside it, and no partition may count on
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from cluster.files.render import FileSet
 from cluster.health import servers as health
 from cluster.model import Cluster, Host
 from cluster.observed import in_use
-from cluster.observed.seen import MachineSeen, Partition, SetSeen, Snapshot, TopicsSeen
+from cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
 from cluster.plan import last_stand
 from cluster.recovery.ensemble import Refused
 from cluster.roll import gates
@@ -53,8 +53,8 @@ def refusal(cluster: Cluster, name: str, seen: Snapshot, begun: bool) -> Refused
 def provisioned(seen: MachineSeen, sets: Iterable[FileSet]) -> bool:
     """Whether a deploy has nothing more to do on the machine."""
     for wanted in sets:
-        here = seen.sets.get(wanted.service, SetSeen())
-        up = not wanted.unit or seen.units.get(wanted.unit, {}).get("ActiveState") == "active"
+        here = seen.set_of(wanted.service)
+        up = not wanted.unit or seen.runs(wanted.unit)
         if not (is_staged(wanted, here) and here.good and up):
             return False
     return True
@@ -63,7 +63,7 @@ def provisioned(seen: MachineSeen, sets: Iterable[FileSet]) -> bool:
 def shut_out(sets: Mapping[str, Iterable[FileSet]], others: Mapping[str, MachineSeen]) -> bool:
     """Whether the other machines' firewalls may not know the new one's address yet."""
     return any(
-        wanted.service == "firewall" and not is_staged(wanted, seen.sets.get("firewall", SetSeen()))
+        wanted.service == "firewall" and not is_staged(wanted, seen.set_of("firewall"))
         for name, seen in others.items()
         for wanted in sets.get(name, ())
     )
@@ -132,7 +132,9 @@ def smaller(new: Size, others: Iterable[Size]) -> str:
 def counted_on(seen: Snapshot, host: Host) -> Places:
     """The partitions whose in-sync set has the host's broker, and no other that lives."""
     alive = seen.registry.brokers.keys() - {host.broker_id}
-    return _of(seen.topics, lambda p: host.broker_id in p.isr and not alive & set(p.isr))
+    return health.partitions(
+        seen.topics, lambda _, p: host.broker_id in p.isr and not alive & set(p.isr)
+    )
 
 
 def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
@@ -141,7 +143,7 @@ def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int
     """
     mine = host.broker_id
     found: dict[str, dict[int, tuple[list[int], list[int]]]] = {}
-    for name, numbers in _of(topics, lambda p: mine in p.replicas).items():
+    for name, numbers in health.partitions(topics, lambda _, p: mine in p.replicas).items():
         partitions = topics.topics[name].partitions
         found[name] = {n: ([b for b in partitions[n].isr if b != mine], []) for n in numbers}
     return found
@@ -149,12 +151,4 @@ def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int
 
 def behind(topics: TopicsSeen, host: Host) -> Places:
     """The partitions whose copy on the host is not in sync yet."""
-    return _of(topics, lambda p: host.broker_id in set(p.replicas) - set(p.isr))
-
-
-def _of(topics: TopicsSeen, wanted: Callable[[Partition], bool]) -> Places:
-    found = {
-        topic.name: [n for n, p in enumerate(topic.partitions) if wanted(p)]
-        for topic in topics.topics.values()
-    }
-    return {topic: numbers for topic, numbers in found.items() if numbers}
+    return health.partitions(topics, lambda _, p: host.broker_id in p.behind)

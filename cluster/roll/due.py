@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from cluster.files import difference
-from cluster.files.changes import changes
+from cluster.files.changes import SECRET, changes
 from cluster.files.render import FileSet
+from cluster.health.servers import leading
 from cluster.model import Cluster, Witness
 from cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
 
@@ -52,16 +53,13 @@ def due(
 
     A machine that could not be asked is left out: `seen.unasked` names it.
     """
-    found = {}
-    for host, mine in sets.items():
-        machine = seen.machines.get(host)
-        if machine is None:
-            continue
-        for wanted in mine:
-            step = _due(host, wanted, machine, seen) if wanted.unit else None
-            if step is not None:
-                found[host, wanted.service] = step
-    return found
+    return {
+        (host, wanted.service): step
+        for host, mine in sets.items()
+        if (machine := seen.machines.get(host)) is not None
+        for wanted in mine
+        if wanted.unit and (step := _due(host, wanted, machine, seen))
+    }
 
 
 def not_staged(
@@ -73,7 +71,7 @@ def not_staged(
         for host, mine in sets.items()
         if (machine := seen.machines.get(host)) is not None
         for wanted in mine
-        if not is_staged(wanted, machine.sets.get(wanted.service, SetSeen()))
+        if not is_staged(wanted, machine.set_of(wanted.service))
     }
 
 
@@ -84,13 +82,12 @@ def is_staged(wanted: FileSet, here: SetSeen) -> bool:
 
 
 def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Due | None:
-    here = machine.sets.get(wanted.service, SetSeen())
+    here = machine.set_of(wanted.service)
     unit = wanted.unit or ""
     # What was never started is brought up by a deploy.
     if here.staged is None or here.good is None:
         return None
-    # What systemd did not tell of is not down: a gate opens wider for what is.
-    down = machine.units.get(unit, {}).get("ActiveState", "active") != "active"
+    down = machine.is_down(unit)
     runs = (None if down else here.running) or here.current
     old, new = texts(here, runs), texts(here, here.staged)
     began_with = old if down else texts(here, here.started)
@@ -136,7 +133,7 @@ def _shown(wanted: FileSet, texts: Mapping[str, str]) -> dict[str, str]:
 
 def _hidden(wanted: FileSet) -> list[str]:
     secrets = ", ".join(sorted(wanted.secrets))
-    return [f"{secrets}: another content (a secret: not shown)"] if secrets else ["comments only"]
+    return [f"{secrets}: {SECRET}"] if secrets else ["comments only"]
 
 
 # --- the order ---
@@ -155,8 +152,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
     def rank(step: Due) -> tuple[object, ...]:
         host = cluster.machines[step.host]
         if step.service == "zookeeper":
-            voter = seen.voters.get(step.host)
-            last = voter is not None and voter.state == "leader"
+            last = step.host in leading(seen.voters)
         else:
             number = getattr(host, "broker_id", None)
             last = step.service == "kafka" and number == controller

@@ -14,7 +14,7 @@ from cluster.health import servers as health
 from cluster.health.finding import Finding
 from cluster.health.machines import free
 from cluster.model import AIDES, Cluster, Host, Script
-from cluster.observed.seen import MachineSeen, SetSeen, Snapshot, TopicsSeen
+from cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
 from cluster.recovery.under_way import inside, last_stand, narrowed, survivor
 from cluster.roll.due import WHOLE, Due
 from cluster.roll.without import returned, waits
@@ -39,7 +39,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     found += disks(cluster, seen, [step.host] if step.down else cluster.present)
     if step.down:
         # What does not run cannot be made worse; and it may be what the others wait for.
-        return found + (_quorum(cluster, seen) if step.service == "kafka" else [])
+        return found + (_quorum(seen) if step.service == "kafka" else [])
     mine = step.host if whole or step.service == "zookeeper" else None
     found += health.ensemble(cluster, seen.voters, but=mine)
     if harm := waits(cluster, seen.topics, step.host, step.service):
@@ -140,7 +140,7 @@ def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> li
     return [Finding(consumer, "the same consumer on another host", "none runs", where)]
 
 
-def _quorum(cluster: Cluster, seen: Snapshot) -> list[Finding]:
+def _quorum(seen: Snapshot) -> list[Finding]:
     if health.leading(seen.voters):
         return []
     where = f"{health.EVERY_VOTER}: a majority must run"
@@ -188,7 +188,7 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
 def runs(machine: MachineSeen, step: Due) -> list[Finding]:
     """The unit is active, with the set that it should run with."""
     shown = machine.units.get(step.unit, {})
-    here = machine.sets.get(step.service, SetSeen())
+    here = machine.set_of(step.service)
     where = f"journalctl -u {step.unit} on {step.host}"
     state = shown.get("ActiveState", "unknown")
     if state != "active":

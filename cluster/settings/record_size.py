@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.model import Cluster, Collector
+from cluster.model import Cluster
 
 TOPICS, BROKERS = "max.message.bytes", "message.max.bytes"
 USUAL = 1_048_588  # bytes, where neither is set
@@ -28,7 +28,8 @@ def limit(cluster: Cluster, topic: str, behind: frozenset[str] = frozenset()) ->
     usual = set_limit(own, cluster.kafka.settings)
     if TOPICS in own:
         return usual
-    collectors = [c for c in cluster.consumers.values() if isinstance(c, Collector)]
-    read = {name for c in collectors if c.dead_letter == topic for name in c.topics}
+    read = {
+        name for c in cluster.collectors.values() if c.dead_letter == topic for name in c.topics
+    }
     behind |= {topic}
     return max([usual, *(limit(cluster, name, behind) + ROOM for name in read - behind)])

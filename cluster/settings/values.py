@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from cluster.model import Cluster, Collector, Host, Script, Topic, Voter, Witness
+from cluster.model import Cluster, Collector, Host, Promise, Script, Topic, Voter, Witness
 from cluster.settings import disk, record_size
 from cluster.settings.catalogue import Catalogue, catalogue, fill
+from cluster.settings.disk import DAY_MS
 from cluster.settings.protocol import newest
 
 Facts = Mapping[str, object]
 DAY_MINUTES = 24 * 60
-DAY_MS = DAY_MINUTES * 60_000
 RACK = "broker.rack"
 FEED = "feed"
 OVERRIDES = "Set by the inventory"
@@ -42,7 +42,7 @@ def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Se
     own["listeners"] = ",".join(f"{of}://{host.address}:{n}" for of, n in cluster.listeners.items())
     facts, overrides = {**cluster_facts(cluster), **own}, cluster.kafka.settings
     rows = _settings(cluster, catalogue("broker"), facts, overrides, "kafka.settings")
-    return [replace(r, risk=_risk(cluster, "hosts")) if r.name == RACK else r for r in rows]
+    return [replace(r, risk=cluster.risks.get("hosts")) if r.name == RACK else r for r in rows]
 
 
 def zookeeper_settings(cluster: Cluster, machine: Host | Witness) -> list[Setting]:
@@ -60,7 +60,7 @@ def topic_settings(cluster: Cluster, topic: Topic) -> list[Setting]:
     rows = _settings(cluster, catalogue("topic"), facts, topic.settings, path)
     rows = [row if row.name in topic.settings else _following(cluster, row) for row in rows]
     rows += _letters(cluster, topic)
-    accepted = _risk(cluster, f"topics.{topic.name}.replication")
+    accepted = cluster.risks.get(f"topics.{topic.name}.replication")
     if accepted is None:
         return rows
     # The number of copies is no setting of Kafka's: its risk stands with their least number.
@@ -73,9 +73,14 @@ def topic_settings(cluster: Cluster, topic: Topic) -> list[Setting]:
     ]
 
 
+def topic_values(cluster: Cluster, topic: Topic) -> dict[str, str]:
+    """The values of topic_settings, by name."""
+    return {row.name: row.value for row in topic_settings(cluster, topic)}
+
+
 def _letters(cluster: Cluster, topic: Topic) -> list[Setting]:
     """What a topic for dead letters must take, where the inventory does not say it."""
-    letters = {c.dead_letter for c in cluster.consumers.values() if isinstance(c, Collector)}
+    letters = {c.dead_letter for c in cluster.collectors.values()}
     if topic.name not in letters or record_size.TOPICS in topic.settings:
         return []
     size = str(record_size.limit(cluster, topic.name))
@@ -92,7 +97,7 @@ def _following(cluster: Cluster, row: Setting) -> Setting:
     names = (theirs[0].name, *theirs[0].aliases)
     set_here = [name for name in names if name in cluster.kafka.settings]
     if set_here:
-        return replace(row, risk=_risk(cluster, f"kafka.settings.{set_here[0]}"))
+        return replace(row, risk=cluster.risks.get(f"kafka.settings.{set_here[0]}"))
     promised = "promised_ms" in (theirs[0].value or "")
     return replace(row, risk=_promise_risk(cluster)) if promised else row
 
@@ -113,24 +118,24 @@ def _own(name: str) -> Facts:
     return {"identity": f"/etc/standfast/identity/{name}"}
 
 
-def promise_facts(retention_days: int, outage_days: int) -> dict[str, object]:
-    """What follows from the days that the inventory promises."""
-    days = retention_days + outage_days
+def promise_facts(promise: Promise, hosts: int) -> dict[str, object]:
+    """The catalogue's {names} that follow from the promise and the number of hosts."""
+    days = promise.retention_days + promise.outage_days
     return {
-        "retention_days": retention_days,
-        "outage_days": outage_days,
+        "retention_days": promise.retention_days,
+        "outage_days": promise.outage_days,
         "promised_ms": days * DAY_MS,
         "promised_minutes": days * DAY_MINUTES,
-        "producer_id_ms": (outage_days + 1) * DAY_MS,
+        "producer_id_ms": (promise.outage_days + 1) * DAY_MS,
         "offsets_retention_minutes": max(30, 2 * days) * DAY_MINUTES,
+        "replication": min(3, hosts),
     }
 
 
 def cluster_facts(cluster: Cluster) -> dict[str, object]:
     """What the catalogue's {names} stand for, but for those of a single machine."""
     return {
-        **promise_facts(cluster.promise.retention_days, cluster.promise.outage_days),
-        "replication": min(3, len(cluster.hosts)),
+        **promise_facts(cluster.promise, len(cluster.hosts)),
         "zookeeper_port": cluster.ports.zookeeper,
         "peer_port": cluster.ports.zookeeper_peer,
         "election_port": cluster.ports.zookeeper_election,
@@ -169,7 +174,7 @@ def _settings(
             value = left.pop(name)
             default = f"{entry.name}={fill(entry.value, facts)}"
             reason = f"Set by the inventory ({path}.{name}), in place of {default}: {reason}"
-            risk = _risk(cluster, f"{path}.{name}")
+            risk = cluster.risks.get(f"{path}.{name}")
             rows.append(Setting(name, value, reason, entry.section, risk))
         elif entry.each == "voter":
             rows += _per_voter(cluster, entry.name, entry.value, reason, entry.section, facts)
@@ -179,7 +184,7 @@ def _settings(
                 rows.append(Setting(entry.name, value, reason, entry.section, risk))
     for name, value in left.items():
         reason = f"Set by the inventory ({path}.{name})."
-        rows.append(Setting(name, value, reason, OVERRIDES, _risk(cluster, f"{path}.{name}")))
+        rows.append(Setting(name, value, reason, OVERRIDES, cluster.risks.get(f"{path}.{name}")))
     return rows
 
 
@@ -197,10 +202,6 @@ def _per_voter(
     ]
 
 
-def _risk(cluster: Cluster, path: str) -> str | None:
-    return cluster.risks.get(path)
-
-
 def _promise_risk(cluster: Cluster) -> str | None:
     keys = ("promise.retention_days", "promise.outage_days")
     return "; ".join(filter(None, (cluster.risks.get(key) for key in keys))) or None
@@ -208,14 +209,11 @@ def _promise_risk(cluster: Cluster) -> str | None:
 
 def demand(cluster: Cluster) -> disk.Demand:
     """What the inventory's topics keep on each host's disk."""
-    kept = [
-        {row.name: row.value for row in topic_settings(cluster, t)} for t in cluster.topics.values()
-    ]
+    kept = [topic_values(cluster, topic) for topic in cluster.topics.values()]
     return disk.Demand(
         bytes_per_day=cluster.promise.bytes_per_day,
-        retention_days=max((int(k["retention.ms"]) for k in kept), default=0) / disk.DAY_MS,
-        roll_days=max((int(k.get("segment.ms", disk.DAY_MS)) for k in kept), default=0)
-        / disk.DAY_MS,
+        retention_days=max((int(k["retention.ms"]) for k in kept), default=0) / DAY_MS,
+        roll_days=max((int(k.get("segment.ms", DAY_MS)) for k in kept), default=0) / DAY_MS,
         replication=max((t.replication for t in cluster.topics.values()), default=1),
         hosts=len(cluster.hosts),
     )

@@ -9,7 +9,7 @@ from typing import Literal
 from cluster.files.render import FileSet
 from cluster.health.servers import leading
 from cluster.model import Cluster
-from cluster.observed.seen import BARE, SetSeen, Snapshot
+from cluster.observed.seen import BARE, Snapshot
 from cluster.observed.snapshot import NONSENSE
 from cluster.roll.due import Due
 from cluster.status.overview import process
@@ -196,25 +196,14 @@ def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
     found = []
     for name, host in cluster.hosts.items():
         machine = seen.machines.get(name)
-        unit = machine.units.get("kafka.service", {}) if machine else {}
-        stopped = unit.get("ActiveState") != "active" and unit.get("UnitFileState") != "enabled"
-        if not host.zookeeper_id and host.broker_id not in serving and stopped:
+        starts = machine and (machine.runs("kafka.service") or machine.is_enabled("kafka.service"))
+        if not host.zookeeper_id and host.broker_id not in serving and not starts:
             found.append(name)
     return found
 
 
 def never_deployed(cluster: Cluster, seen: Snapshot) -> list[str]:
     """The machines that were looked at, and have nothing of Standfast."""
-    return [
-        name
-        for name in cluster.nodes
-        if seen.unasked.get(name) == BARE
-        or (
-            name in seen.machines
-            and not any(_installed(here) for here in seen.machines[name].sets.values())
-        )
-    ]
-
-
-def _installed(here: SetSeen) -> bool:
-    return here.staged is not None or here.current is not None
+    bare = {name for name, why in seen.unasked.items() if why == BARE}
+    bare |= {n for n, m in seen.machines.items() if not any(s.installed for s in m.sets.values())}
+    return [name for name in cluster.nodes if name in bare]

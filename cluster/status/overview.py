@@ -13,7 +13,7 @@ from typing import Any
 
 from cluster.files.layout import DATA
 from cluster.health.machines import nearly_full
-from cluster.model import Cluster, Collector, Host, Node, Script
+from cluster.model import Cluster, Host, Node, Script
 from cluster.observed.seen import MachineSeen, Snapshot
 from cluster.roll.due import Due
 from cluster.settings import disk
@@ -212,7 +212,7 @@ def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
         return Lag(None, None)
     seconds = None if group.waiting is None else max(0.0, seen.at - group.waiting)
     unit = f"consumer-{name}.service"
-    ours = isinstance(consumer, Collector)
+    ours = name in cluster.collectors
     said = [process(machine, unit).said for machine in seen.machines.values()] if ours else []
     dead = sum(int(found[1]) for line in said if (found := DEAD_LETTERS.search(line)))
     return Lag(records, 0.0 if not records else seconds, unknown, dead_letters=dead)

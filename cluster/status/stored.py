@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.model import Cluster, Collector
+from cluster.model import Cluster
 from cluster.observed.seen import GroupSeen, Snapshot
 from cluster.status.explain import Cause, Explain, State
 from cluster.status.overview import Lag, lag, process
@@ -40,7 +40,7 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
         crashes = often.times >= OFTEN and often.ago < STEADY
         found.append(Cause(often.what, often.do, DEGRADED if crashes else FULL))
     said = {host: process(seen.machines[host], unit).said for host in asked}
-    ours = isinstance(cluster.consumers[name], Collector)  # a script's line may say anything
+    ours = name in cluster.collectors  # a script's line may say anything
     kept = _kept(name, unit, said, behind) if ours else []
     if late and not (kept or down):
         kept = [_late(name, unit, seen.groups[name], behind)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.health.servers import INTERNAL_MIN_ISR
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot, TopicSeen
-from cluster.settings.values import topic_settings
+from cluster.settings.values import topic_values
 from cluster.words import Places, listed, places
 
 
@@ -94,8 +94,6 @@ def lives(cluster: Cluster, seen: Snapshot, name: str) -> bool:
 
 def expected_min_isr(cluster: Cluster, topic: str) -> int | None:
     """What the inventory says; None for a topic that it does not name."""
-    declared = {**cluster.topics, cluster.canary.name: cluster.canary}.get(topic)
-    if declared is not None:
-        rows = {row.name: row.value for row in topic_settings(cluster, declared)}
-        return int(rows["min.insync.replicas"])
+    if declared := cluster.all_topics.get(topic):
+        return int(topic_values(cluster, declared)["min.insync.replicas"])
     return INTERNAL_MIN_ISR if topic.startswith("__") else None

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pyinfra.api import deploy
 
 import roles
-from cluster.model import Collector
 from connect import cluster
 from roles.consumers.operations import try_sink
 from roles.sets.operations import activate
@@ -13,9 +12,8 @@ from roles.sets.operations import activate
 
 @deploy("Start the consumers")
 def start() -> None:
-    for name, consumer in cluster().consumers.items():
-        sink = cluster().sinks[consumer.sink] if isinstance(consumer, Collector) else None
-        if sink is not None and not sink.on_each_host:
+    for name in cluster().collectors:
+        if not cluster().in_parts(name):
             # The collector itself would wait for ever, and a deploy say that all is well.
             try_sink(
                 name=f"Try the sink of {name}",

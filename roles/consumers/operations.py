@@ -9,7 +9,6 @@ from pyinfra.api import operation
 
 from cluster.files.layout import SETS
 from cluster.files.render import FileSet
-from cluster.observed.seen import SetSeen
 from roles.sets.facts import read
 
 
@@ -19,7 +18,7 @@ def try_sink(wanted: FileSet, tool: str) -> Iterator[str]:
     was healthy with them before. Fails with the sink's answer and what to do.
     """
     seen = read(host)
-    if seen and seen.sets.get(wanted.service, SetSeen()).good == wanted.fingerprint:
+    if seen and seen.set_of(wanted.service).good == wanted.fingerprint:
         host.noop("it was healthy with this sink")
         return
     config = f"{SETS}/{wanted.service}/staged/collector.toml"

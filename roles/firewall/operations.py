@@ -17,7 +17,7 @@ from asking import knock
 from cluster.files.layout import FIREWALL, RUN, SETS
 from cluster.files.render import FileSet
 from cluster.model import Cluster
-from cluster.observed.seen import MachineSeen, SetSeen
+from cluster.observed.seen import MachineSeen
 from cluster.preflight.preflight import places
 from cluster.roll.commands import sh
 from roles.sets.facts import read
@@ -34,7 +34,7 @@ def is_kept(wanted: FileSet, seen: MachineSeen | None) -> bool:
     """Whether these very rules were kept once, and hold."""
     if seen is None or seen.firewall is None:
         return False
-    return seen.sets.get("firewall", SetSeen()).good == wanted.fingerprint and seen.firewall.holds
+    return seen.set_of("firewall").good == wanted.fingerprint and seen.firewall.holds
 
 
 @operation()

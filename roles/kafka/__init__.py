@@ -8,7 +8,6 @@ from pyinfra.api.exceptions import DeployError
 
 import roles
 from cluster.files.layout import KAFKA, PROBE
-from cluster.model import Host
 from cluster.sizes import show_size
 from connect import cluster
 from roles.base.facts import kind
@@ -19,9 +18,7 @@ WAIT = f"/bin/standfast wait {PROBE} kafka --deadline 120"
 
 def hold_disk_against_inventory() -> None:
     """Stop before anything is changed where the disk is smaller than the inventory declares."""
-    machine, size = roles.machine(), kind().disk
-    assert isinstance(machine, Host)
-    declared = machine.disk or cluster().promise.disk
+    size, declared = kind().disk, cluster().disk_of(cluster().hosts[host.name])
     if size < declared:
         raise DeployError(
             f"{host.name}: the file system for {KAFKA} has {show_size(size)}, the inventory "

@@ -29,8 +29,8 @@ def stage(sets: list[FileSet]) -> Commands:
 
     What runs is not touched: `current` stays.
     """
-    there = _there(read(host))
-    missing = [s for s in sets if not is_staged(s, there.get(s.service, SetSeen()))]
+    seen = read(host)
+    missing = [s for s in sets if not (seen and is_staged(s, seen.set_of(s.service)))]
     if not missing:
         host.noop("every set is staged")
         return
@@ -132,18 +132,14 @@ def bring_up(
     healthy, or fails with a sentence; `then` is run where the set's files took effect. A service
     that is not `rolled` is restarted on each new set.
     """
-    here = _there(seen).get(wanted.service, SetSeen())
-    unit = seen.units.get(wanted.unit or "", {}) if seen else {}
-    active, enabled = unit.get("ActiveState") == "active", unit.get("UnitFileState") == "enabled"
+    here, unit = seen.set_of(wanted.service) if seen else SetSeen(), wanted.unit or ""
+    active, enabled = (seen.runs(unit), seen.is_enabled(unit)) if seen else (False, False)
     first = here.good is None or (wanted.unit is None and here.current != wanted.fingerprint)
     first = first or (not rolled and {here.good, here.current} != {wanted.fingerprint})
     left = wanted.unit is not None and not first and here.current != wanted.fingerprint
-    links = {
-        target: f"{SETS}/{wanted.service}/current/{name}" for name, target in wanted.links.items()
-    }
     # `systemctl disable` takes a linked unit's own link away as well.
     known = seen.links if seen else {}
-    missing = {t: source for t, source in links.items() if known.get(t) != source}
+    missing = {t: source for t, source in wanted.targets.items() if known.get(t) != source}
     up = wanted.unit is None or ((active or left) and enabled)
     if not first and not missing and up:
         return []
@@ -158,7 +154,7 @@ def bring_up(
         commands.append(f"mkdir -p {target.rsplit('/', 1)[0]} && ln -sfn {source} {target}")
     if wanted.unit:
         commands.append(f"systemctl enable --quiet --no-reload {wanted.unit}")
-    if links:
+    if wanted.links:
         commands.append(RELOAD)
     if then:
         commands.append(then)
@@ -170,7 +166,3 @@ def bring_up(
     if first:
         commands.append(f"{link(wanted.service, wanted.fingerprint, 'good')} && sync")
     return commands
-
-
-def _there(seen: MachineSeen | None) -> dict[str, SetSeen]:
-    return dict(seen.sets) if seen else {}

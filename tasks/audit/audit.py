@@ -30,7 +30,7 @@ from typing import Any, TypeVar
 import connect
 import tasks
 from cluster.files.layout import COLLECTOR, IDENTITIES
-from cluster.model import Cluster, Collector, Promise
+from cluster.model import Cluster, Promise
 from cluster.roll.commands import tool
 from standfast import clients
 from standfast.audit.together import Audit, together
@@ -146,7 +146,7 @@ def audit(
 
 def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
     """The collectors that are asked for. Ends with exit 2 where there is none."""
-    every = {n: c for n, c in cluster.consumers.items() if isinstance(c, Collector)}
+    every = cluster.collectors
     if collector and collector not in every:
         there = ", ".join(every) or "none"
         connect.die(f"audit: {collector}: no such collector; there are {there}", code=2)
@@ -211,9 +211,7 @@ def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[s
     """`ask(host)` for all hosts that keep a part of a collector's sink (SQLite), or for the first
     that answers (PostgreSQL). A host that cannot be asked has its OSError as its answer.
     """
-    consumer = cluster.consumers[name]
-    assert isinstance(consumer, Collector)
-    if cluster.sinks[consumer.sink].on_each_host:
+    if cluster.in_parts(name):
         return connect.each(cluster.there(cluster.hosts), ask)
     answers: dict[str, T | OSError] = {}
     for host in cluster.there(cluster.hosts):

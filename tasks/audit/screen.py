@@ -12,7 +12,7 @@ from rich.table import Table
 from rich.text import Text
 
 import connect
-from cluster.model import Cluster, Collector
+from cluster.model import Cluster
 from standfast.audit.together import Audit, Opened, Partition
 
 if TYPE_CHECKING:
@@ -47,9 +47,7 @@ def show(console: Console, found: Found) -> None:
 
 def _left_out(cluster: Cluster, name: str) -> list[str]:
     """The hosts with a part of a collector's sink that are down for days."""
-    consumer = cluster.consumers[name]
-    parts = isinstance(consumer, Collector) and cluster.sinks[consumer.sink].on_each_host
-    return [host for host in cluster.hosts if parts and host in cluster.without]
+    return [host for host in cluster.hosts if host in cluster.without and cluster.in_parts(name)]
 
 
 def _table(name: str, audit: Audit) -> Table:

@@ -28,7 +28,7 @@ from cluster.recovery.tree import CLUSTER, Tree, restored
 from cluster.roll import gates
 from cluster.roll.commands import sh, tool
 from cluster.security.identities import subject
-from cluster.settings.values import topic_settings
+from cluster.settings.values import topic_values
 from cluster.words import listed, places
 from tasks.backup import archive, tree
 from tasks.deploy import deploy
@@ -82,9 +82,8 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
     if before and before[CLUSTER]["id"] != number:
         why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
         ensemble.refuse("restore", Refused(why, "fab restore with a backup of this cluster"))
-    topics = {topic.name: topic for topic in (*cluster.topics.values(), cluster.canary)}
-    settings = {n: {s.name: s.value for s in topic_settings(cluster, t)} for n, t in topics.items()}
-    replication = {name: topic.replication for name, topic in topics.items()}
+    settings = {name: topic_values(cluster, topic) for name, topic in cluster.all_topics.items()}
+    replication = {name: topic.replication for name, topic in cluster.all_topics.items()}
     made = restored(before, copies, settings, replication, time.time())
     show(console, made)
     if made.doubtful and not yes:

@@ -74,8 +74,7 @@ def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
     """How the cluster's topics differ from the inventory's. Of a cluster that was never started,
     all are missing; where they cannot be read the plan says so.
     """
-    began = any("kafka" in m.sets and m.sets["kafka"].good for m in seen.machines.values())
-    if began and (seen.topics.complaint or seen.topics.unset):
+    if seen.served("kafka") and (seen.topics.complaint or seen.topics.unset):
         return []
     found = differences((s for of in sets.values() for s in of), seen.topics)
     return [asdict(change) for change in found]

@@ -97,8 +97,8 @@ class Movement:
         own = [of for of in partitions if of.topic == canary]
         moves += in_turn(own, stay, self.cluster.dead_brokers)
         # A broker that is not there yet has what the inventory declares.
-        hosts, usual = self.cluster.hosts.values(), self.cluster.promise.disk
-        room = {host.broker_id: (host.disk or usual, host.disk or usual) for host in hosts}
+        declared = {h.broker_id: self.cluster.disk_of(h) for h in self.cluster.hosts.values()}
+        room = {broker: (size, size) for broker, size in declared.items()}
         room |= {broker: (disk.size, disk.free) for broker, disk in disks.items()}
         for broker, why in too_full(moves, room).items():
             raise Stopped(f"refused: the disk of {self.name(broker)} would not hold it: {why}")

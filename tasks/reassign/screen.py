@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Sequence
 
 from rich.console import Console
 from rich.table import Table
 
 from cluster.reassignment.spread import Move
+from cluster.reassignment.steps import coming
 from cluster.sizes import show_size
 from cluster.words import listed, ranges
 
@@ -35,11 +35,8 @@ def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], ra
         table.add_row(topic, numbers, *sides, show_size(sum(move.size for move in some)))
     if rows:
         console.print(table)
-    comes = Counter[int]()
-    for move in moves:
-        comes.update(dict.fromkeys(move.filled, move.of.size))
     copies, size = sum(len(move.filled) for move in moves), sum(move.size for move in moves)
-    seconds = max(comes.values(), default=0) / rate
+    seconds = max(coming(moves).values(), default=0) / rate
     led = sum(move.to[0] != move.of.replicas[0] for move in moves)
     console.print(
         f"{copies} copies, {show_size(size)}, at {show_size(rate)}/s for a broker: "

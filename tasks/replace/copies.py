@@ -47,12 +47,11 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
 def _look(cluster: Cluster, host: Host) -> Progress | None:
     """How far it is; None where that could not be seen just now."""
     seen = topics(ask.topics(cluster))
-    hosts, port = cluster.hosts, cluster.ports.kafka
-    disks = connect.each(hosts, lambda n: reassignments.disk(f"{hosts[n].address}:{port}"))
+    disks = connect.each(cluster.hosts, lambda name: reassignments.disk(cluster.brokers[name]))
     if seen.complaint:
         return None
     sizes = {
-        hosts[name].broker_id: of.copies
+        cluster.hosts[name].broker_id: of.copies
         for name, of in disks.items()
         if not isinstance(of, OSError)
     }

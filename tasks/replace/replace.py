@@ -22,7 +22,7 @@ import tasks
 from asking import ask
 from cluster.files.layout import STATE
 from cluster.health import servers as health
-from cluster.model import Cluster, Collector, Host
+from cluster.model import Cluster, Host
 from cluster.observed.seen import BARE, MachineSeen, Snapshot
 from cluster.observed.snapshot import snapshot
 from cluster.replace import decide
@@ -244,7 +244,7 @@ class Replacement:
                 *health.preferred(seen.topics),
             ]
             units = self.cluster.units(self.name).values()
-            down = [u for u in units if machine and machine.units[u].get("ActiveState") != "active"]
+            down = [u for u in units if machine and not machine.runs(u)]
             return str(found[0]) if found else f"{down[0]} does not run" if down else ""
 
         ensemble.until(lacks, SETTLES, f"all to be as it was before {self.name} died")
@@ -254,11 +254,7 @@ class Replacement:
         if not isinstance(self.host, Host):
             return 0
         code = 0
-        for name, consumer in self.cluster.consumers.items():
-            if not isinstance(consumer, Collector):
-                continue
-            if not self.cluster.sinks[consumer.sink].on_each_host:
-                continue
+        for name in filter(self.cluster.in_parts, self.cluster.collectors):
             found, end = auditing.audit(self.cluster, name), time.monotonic() + SETTLES
             # A group's coordinator that has just moved may not answer at once.
             while found.audits[name].unasked and time.monotonic() < end:

@@ -12,7 +12,7 @@ from asking import ask
 from cluster.files.difference import SERVER, properties
 from cluster.health import servers as health
 from cluster.model import Cluster
-from cluster.observed.seen import BARE, SetSeen, texts
+from cluster.observed.seen import BARE, texts
 from cluster.observed.snapshot import snapshot
 from cluster.plan import last_stand
 from cluster.recovery.ensemble import Refused
@@ -48,7 +48,7 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
             return Refused(str(ill[0]), "fab status: mend that first")
     wanted = voters_of(cluster)
     for name in cluster.hosts:
-        here = seen.machines[name].sets.get("kafka", SetSeen()) if name in seen.machines else None
+        here = seen.machines[name].set_of("kafka") if name in seen.machines else None
         found_there = texts(here, here.running) if here else {}
         connects = properties(found_there.get(SERVER, "")).get("zookeeper.connect")
         if connects and unknown(connects, cluster.ports.zookeeper, wanted):

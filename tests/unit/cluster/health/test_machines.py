@@ -11,6 +11,7 @@ import pytest
 
 from asking import look
 from cluster.files.layout import DATA
+from cluster.files.render import fingerprint
 from cluster.health import machines as machine_health
 from cluster.health import services as service_health
 from cluster.health.finding import Finding
@@ -212,7 +213,7 @@ def test_a_set_in_use_that_somebody_edited_is_seen_though_another_is_staged() ->
 
 
 def test_a_sets_fingerprint_is_the_one_that_it_was_rendered_under() -> None:
-    assert service_health.fingerprint(KAFKA.user, KAFKA.digests) == KAFKA.fingerprint
+    assert fingerprint(KAFKA.user, KAFKA.digests) == KAFKA.fingerprint
 
 
 def test_a_secret_never_leaves_its_machine(tmp_path: Path) -> None:
