@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -34,6 +34,11 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
     by_lower = {k.lower(): k for k in known}
     near = difflib.get_close_matches(name.lower(), by_lower, n=1, cutoff=0.75)
     return f"; did you mean {by_lower[near[0]]}?" if near else ""
+
+
+def no_such(name: str, known: Collection[str], lead: str = "there are") -> str:
+    """The end of a sentence about an unknown name: the nearest known name, or else all of them."""
+    return did_you_mean(name, known) or f"; {lead} {', '.join(known)}"
 
 
 def shown(value: object) -> str:

@@ -6,7 +6,6 @@ import ipaddress
 import re
 from collections.abc import Mapping
 from dataclasses import asdict
-from pathlib import Path
 from typing import TypeVar
 
 from cluster.inventory.check_applications import check_applications
@@ -23,8 +22,8 @@ MOST_HEAP = 64  # GiB; the page cache does more with it, and a pause of the coll
 K = TypeVar("K")
 
 
-def check(d: Draft, root: Path) -> None:
-    """Add to the draft's problems; `root` is where the repository lies."""
+def check(d: Draft) -> None:
+    """Add to the draft's problems."""
     _machines(d)
     _voters(d)
     _racks(d)
@@ -39,7 +38,7 @@ def check(d: Draft, root: Path) -> None:
         d.problem("hardened", "only a lab makes a host so; take it out: yours is as it is")
     _servers(d)
     _alert(d)
-    check_references(d, root)
+    check_references(d)
     check_applications(d)
 
 
@@ -160,13 +159,9 @@ def _lab(d: Draft) -> None:
         else:
             networks.setdefault(network, name)
     if d.ssh is not None:
-        for key in ("config", "known_hosts"):
+        for key, file in (("config", "ssh_config"), ("known_hosts", "known_hosts")):
             if getattr(d.ssh, key) is None:
-                d.problem(f"ssh.{key}", f"is missing; a lab writes build/lab/{_written(key)}")
-
-
-def _written(key: str) -> str:
-    return "ssh_config" if key == "config" else key
+                d.problem(f"ssh.{key}", f"is missing; a lab writes build/lab/{file}")
 
 
 def _servers(d: Draft) -> None:

@@ -25,8 +25,8 @@ RESERVED = ("alert", "base", "feed", "firewall", "guardian", "host", "identity",
 RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")
 
 
-def check_references(d: Draft, root: Path) -> None:
-    """Add to the draft's problems; `root` is where the repository lies."""
+def check_references(d: Draft) -> None:
+    """Add to the draft's problems."""
     _topics(d)
     _sinks(d)
     for name, consumer in d.consumers.items():
@@ -38,13 +38,13 @@ def check_references(d: Draft, root: Path) -> None:
         if isinstance(consumer, Collector):
             _collector(d, consumer, path)
         else:
-            _script(d, consumer, path, name, root)
+            _script(d, consumer, path)
     _circles(d)
     _revoked(d)
 
 
 def check_name(d: Draft, name: str, path: str, why: str) -> None:
-    """Whether a program can be called so; `why` says what has its name."""
+    """Add a problem where no program may be called `name`; `why` says what takes that name."""
     if not UNIT_NAME.fullmatch(name):
         d.problem(
             path,
@@ -102,7 +102,7 @@ def _is_loopback(text: str) -> bool:
 
 
 def check_topics(d: Draft, topics: Iterable[str], path: str) -> None:
-    """Whether the list of topics at `path` names each once, and only some that are there."""
+    """Add a problem for each topic in the list at `path` that is unknown, or named twice."""
     seen: set[str] = set()
     for index, topic in enumerate(topics):
         if topic not in d.topics:
@@ -134,7 +134,7 @@ def _collector(d: Draft, consumer: Collector, path: str) -> None:
 
 
 def _circles(d: Draft) -> None:
-    """Collectors whose dead letters others refuse as well, back to where they came from."""
+    """Refuse a collector whose dead letters lead into its own topics by way of others."""
     collectors = {n: c for n, c in d.consumers.items() if isinstance(c, Collector)}
     for name, own in collectors.items():
         ways, behind = [own.dead_letter], set[str]()
@@ -168,9 +168,9 @@ def _letter_fits(d: Draft, topics: Iterable[str], letter: str) -> None:
         )
 
 
-def _script(d: Draft, script: Script, path: str, name: str, root: Path) -> None:
+def _script(d: Draft, script: Script, path: str) -> None:
     check_topics(d, script.writes, f"{path}.writes")
-    taken = {**dict.fromkeys(RENDERED, "Standfast"), f"consumer-{name}.service": "Standfast"}
+    taken = dict.fromkeys((*RENDERED, f"consumer-{script.name}.service"), "Standfast")
     if not PROGRAM.fullmatch(script.command[0]):
         d.problem(
             f"{path}.command[0]",
@@ -178,7 +178,7 @@ def _script(d: Draft, script: Script, path: str, name: str, root: Path) -> None:
         )
     for index, file in enumerate(script.files):
         place = f"{path}.files[{index}]"
-        if wrong := _no_text(root, file):
+        if wrong := _no_text(d.root, file):
             d.problem(place, f"{wrong}: {file}")
         own = file.name
         if own in taken:
@@ -187,7 +187,7 @@ def _script(d: Draft, script: Script, path: str, name: str, root: Path) -> None:
             )
         taken[own] = str(file)
     if script.requirements is not None:
-        _requirements(d, f"{path}.requirements", script.requirements, root)
+        _requirements(d, f"{path}.requirements", script.requirements)
 
 
 def _no_text(root: Path, file: Path) -> str | None:
@@ -205,11 +205,11 @@ def _no_text(root: Path, file: Path) -> str | None:
     return None
 
 
-def _requirements(d: Draft, place: str, file: Path, root: Path) -> None:
-    if wrong := _no_text(root, file):
+def _requirements(d: Draft, place: str, file: Path) -> None:
+    if wrong := _no_text(d.root, file):
         d.problem(place, f"{wrong}: {file}")
         return
-    joined = re.sub(r"\\\n", " ", fields.read(root / file))
+    joined = re.sub(r"\\\n", " ", fields.read(d.root / file))
     for number, line in enumerate(joined.splitlines(), start=1):
         wanted = line.partition(" #")[0].strip()
         if wanted and not wanted.startswith(("#", "--")) and "--hash=sha256:" not in wanted:

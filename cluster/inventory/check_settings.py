@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from cluster.inventory.check_combinations import check_together
 from cluster.inventory.draft import Draft
-from cluster.problems import Problem, did_you_mean, shown
+from cluster.problems import did_you_mean, shown
 from cluster.settings.catalogue import Entry, Rule, catalogue, fill
 from cluster.settings.legal import whole, wrong_name, wrong_value
 from cluster.settings.values import promise_facts
@@ -24,83 +23,66 @@ OPEN = (
     " inventory/production.example.yml shows what belongs there"
 )
 ONE_COPY = "while its machine is down nothing could be written, and its disk has the only copy"
+TWO_COPIES = "one or two machines' death would take the last copy"
 
 
-@dataclass
-class _Findings:
-    """Unsafe values by their path; each needs an accepted risk."""
-
-    unsafe: dict[str, str]
-
-    def add(self, path: str, message: str) -> None:
-        self.unsafe.setdefault(path, message)
+Unsafe = dict[str, str]  # by a value's path: why it could lose data. Each needs an accepted risk
 
 
 def check(d: Draft) -> dict[str, str]:
     """Add to the draft's problems. Returns the accepted risks: path to reason."""
-    found = _Findings({})
-    _promise(d, found)
+    unsafe: Unsafe = {}
+    _promise(d, unsafe)
     for name, topic in d.topics.items():
+        path = f"topics.{name}.replication"
         if topic is not None and topic.replication < 2:
-            d.problem(
-                f"topics.{name}.replication",
-                f"must be at least 2, is {topic.replication}: {ONE_COPY}",
-            )
+            d.problem(path, f"must be at least 2, is {topic.replication}: {ONE_COPY}")
         elif topic is not None and topic.replication < 3 <= len(d.hosts):
-            found.add(
-                f"topics.{name}.replication",
-                f"must be at least 3, is {topic.replication}:"
-                " one or two machines' death would take the last copy",
-            )
-    _racks(d, found)
+            unsafe[path] = f"must be at least 3, is {topic.replication}: {TWO_COPIES}"
+    _racks(d, unsafe)
     for name, sink in d.sinks.items():
         if sink is not None and sink.on_each_host and d.lab is None:
-            found.add(
-                f"sinks.{name}.kind",
-                f"{sink.kind} is for a lab: it keeps a machine's part on that machine's disk alone",
-            )
+            why = "it keeps a machine's part on that machine's disk alone"
+            unsafe[f"sinks.{name}.kind"] = f"{sink.kind} is for a lab: {why}"
     if d.raw.get("security") is None and d.lab is None:
-        found.add("security", OPEN)
+        unsafe["security"] = OPEN
     # A promise that cannot be read is a problem already.
     facts = promise_facts(d.promise, len(d.hosts)) if d.promise else None
     for kind, path, overrides in d.overrides():
         for name in overrides:
-            _setting(d, found, kind, path, overrides, name, facts)
+            _setting(d, unsafe, kind, path, overrides, name, facts)
     check_together(d)
-    return _accepted(d, found.unsafe)
+    return _accepted(d, unsafe)
 
 
-def _promise(d: Draft, found: _Findings) -> None:
+def _promise(d: Draft, unsafe: Unsafe) -> None:
     if d.promise is None:
         return
     if d.promise.retention_days < PROMISED_DAYS:
-        found.add(
-            "promise.retention_days",
+        unsafe["promise.retention_days"] = (
             f"must be at least {PROMISED_DAYS}, is {d.promise.retention_days}:"
-            " that long a missed record can be found and brought back",
+            " that long a missed record can be found and brought back"
         )
     if d.promise.outage_days < 1:
-        found.add(
-            "promise.outage_days",
+        unsafe["promise.outage_days"] = (
             f"must be at least 1, is {d.promise.outage_days}: the clock of retention runs on while"
-            " the cluster is down",
+            " the cluster is down"
         )
 
 
-def _racks(d: Draft, found: _Findings) -> None:
+def _racks(d: Draft, unsafe: Unsafe) -> None:
     racks = {host.rack if host is not None else "" for host in d.hosts.values()}
     copies = max((topic.replication for topic in d.topics.values() if topic is not None), default=3)
     if all(racks) and len(racks) < min(copies, len(d.hosts)):
-        found.add(
-            "hosts",
+        unsafe["hosts"] = (
             f"must stand in at least {copies} racks, stand in {len(racks)}: one of them could take"
-            " every copy that was in sync",
+            " every copy that was in sync"
         )
 
 
 def _setting(
     d: Draft,
-    found: _Findings,
+    unsafe: Unsafe,
     kind: str,
     path: str,
     overrides: Mapping[str, str],
@@ -133,7 +115,7 @@ def _setting(
         if hard:
             d.problem(place, message)
         else:
-            found.add(place, message)
+            unsafe.setdefault(place, message)
         return
 
 
@@ -202,7 +184,5 @@ def _accepted(d: Draft, unsafe: Mapping[str, str]) -> dict[str, str]:
             )
     for path, message in unsafe.items():
         if path not in risks:
-            d.problems.append(
-                Problem(path, f"{message}; if you mean it, give the reason under accept_risk")
-            )
+            d.problem(path, f"{message}; if you mean it, give the reason under accept_risk")
     return risks

@@ -12,7 +12,7 @@ from pydantic import Field
 
 from cluster import fields, model
 from cluster.inventory.fit import fit, values
-from cluster.problems import Problem, did_you_mean, shown
+from cluster.problems import Problem, no_such, shown
 
 E = TypeVar("E")
 REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "consumers")
@@ -104,32 +104,24 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     begin at `root`.
     """
     d = Draft(raw, root)
-    known = (*REQUIRED, *OPTIONAL)
-    for key in raw:
-        if key not in known:
-            hint = did_you_mean(key, known) or f"; known here: {', '.join(known)}"
-            d.problem(key, f"unknown key{hint}")
-    for key in REQUIRED:
-        if raw.get(key) in (None, {}, ""):
-            verb = "is empty" if key in raw else "is missing"
-            d.problem(key, f"{verb}; inventory/production.example.yml shows what belongs there")
+    _sections(d)
     d.name = _name(
         d, raw.get("name"), "name", r"[a-z][a-z0-9-]{0,30}", "hyphens, no more than 31 of them"
     )
     d.lab = _name(d, raw.get("lab"), "lab", r"[a-z][a-z0-9]{0,11}", "no more than 12 of them")
-    d.ssh = _one(d, raw, "ssh", model.Ssh)
-    d.promise = _one(d, raw, "promise", model.Promise)
-    d.kafka = _one(d, raw, "kafka", model.Server)
-    d.zookeeper = _one(d, raw, "zookeeper", model.Server)
-    d.ports = _one(d, {"ports": raw.get("ports") or {}}, "ports", model.Ports)
-    d.feed = _one(d, {"feed": raw.get("feed") or {}}, "feed", Feed)
-    d.metrics = _one(d, {"metrics": raw.get("metrics") or {}}, "metrics", model.Metrics)
+    d.ssh = _one(d, "ssh", model.Ssh)
+    d.promise = _one(d, "promise", model.Promise)
+    d.kafka = _one(d, "kafka", model.Server)
+    d.zookeeper = _one(d, "zookeeper", model.Server)
+    d.ports = d.fit(model.Ports, raw.get("ports") or {}, "ports")
+    d.feed = d.fit(Feed, raw.get("feed") or {}, "feed")
+    d.metrics = d.fit(model.Metrics, raw.get("metrics") or {}, "metrics")
     if raw.get("alert") is not None:
-        d.alert = _one(d, raw, "alert", model.Alert)
+        d.alert = _one(d, "alert", model.Alert)
     if raw.get("security") is not None:
-        d.security = _one(d, raw, "security", model.Security)
+        d.security = _one(d, "security", model.Security)
     if "firewall" in raw:
-        d.firewall = _one(d, raw, "firewall", model.Firewall)
+        d.firewall = _one(d, "firewall", model.Firewall)
     d.hosts = _each(d, "hosts", model.Host)
     d.witnesses = _each(d, "witnesses", model.Witness)
     d.databases = _each(d, "databases", model.Database)
@@ -146,6 +138,18 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     return d
 
 
+def _sections(d: Draft) -> None:
+    """Add a problem for each unknown key at the top of the file, and each that is missing."""
+    known = (*REQUIRED, *OPTIONAL)
+    for key in d.raw:
+        if key not in known:
+            d.problem(key, f"unknown key{no_such(key, known, 'known here:')}")
+    for key in REQUIRED:
+        if d.raw.get(key) in (None, {}, ""):
+            verb = "is empty" if key in d.raw else "is missing"
+            d.problem(key, f"{verb}; inventory/production.example.yml shows what belongs there")
+
+
 def _name(d: Draft, value: object, path: str, pattern: str, also: str) -> str | None:
     if value is None:
         return None
@@ -159,10 +163,10 @@ def _name(d: Draft, value: object, path: str, pattern: str, also: str) -> str | 
     return value
 
 
-def _one(d: Draft, raw: Mapping[str, Any], key: str, entry: type[E]) -> E | None:
-    if raw.get(key) in (None, {}) and key in REQUIRED:
-        return None  # said already
-    return d.fit(entry, raw.get(key), key)
+def _one(d: Draft, key: str, entry: type[E]) -> E | None:
+    if d.raw.get(key) in (None, {}) and key in REQUIRED:
+        return None  # _sections has said so
+    return d.fit(entry, d.raw.get(key), key)
 
 
 def _entries(d: Draft, section: str) -> Mapping[str, Any]:

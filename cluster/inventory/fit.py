@@ -16,7 +16,7 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError, create_model
 from pydantic_core import ErrorDetails
 
 from cluster.fields import setting
-from cluster.problems import Problem, did_you_mean, shown
+from cluster.problems import Problem, no_such, shown
 
 E = TypeVar("E")
 STRICT = ConfigDict(strict=True)  # no type is guessed
@@ -51,8 +51,9 @@ def fit(
         problems.append(Problem(path, f"{must}; is {shown(raw)}"))
         return None
     for key in [key for key in raw if key not in known]:
-        hint = did_you_mean(key, known) or f"; known here: {', '.join(known)}"
-        problems.append(Problem(f"{path}.{key}", f"unknown key{hint}"))
+        problems.append(
+            Problem(f"{path}.{key}", f"unknown key{no_such(key, known, 'known here:')}")
+        )
     raw = {key: value for key, value in raw.items() if key in known}
     try:
         found = model.model_validate(raw, context={"root": root})

@@ -6,38 +6,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TypeVar
 
+from cluster.fields import ROOT
 from cluster.inventory import check_machines, check_settings
 from cluster.inventory.draft import Draft, draft
 from cluster.inventory.strict_yaml import read
-from cluster.model import (
-    Alert,
-    Cluster,
-    Collector,
-    Consumer,
-    Database,
-    Host,
-    Machine,
-    Ports,
-    PostgresqlSink,
-    Promise,
-    Script,
-    Server,
-    Sink,
-    SqliteSink,
-    Ssh,
-    Topic,
-    Voter,
-    Witness,
-)
-from cluster.problems import InventoryError, Problem
+from cluster.model import Alert, Cluster, Topic
+from cluster.problems import InventoryError
 
-__all__ = [
-    "CANARY", "Alert", "Cluster", "Collector", "Consumer", "Database", "Host", "InventoryError",
-    "Machine", "Ports", "PostgresqlSink", "Problem", "Promise", "Script", "Server", "Sink",
-    "SqliteSink", "Ssh", "Topic", "Voter", "Witness", "load",
-]  # fmt: skip
-
-ROOT = Path(__file__).resolve().parents[2]
 E = TypeVar("E")
 CANARY = "standfast.canary"
 
@@ -50,7 +25,7 @@ def load(path: Path, root: Path = ROOT) -> Cluster:
     """
     shown = path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
     d = draft(read(path, shown), root)
-    check_machines.check(d, root)
+    check_machines.check(d)
     risks = check_settings.check(d)
     if d.problems:
         raise InventoryError(dict.fromkeys(d.problems), shown)

@@ -50,44 +50,37 @@ def read(path: Path, shown_as: Path | str | None = None) -> dict[str, Any]:
     Raises InventoryError where the file is missing, empty, not YAML (with line and column), not a
     mapping, or names a key twice.
     """
-    file = shown_as if shown_as is not None else path
-
-    def refuse(*problems: Problem) -> InventoryError:
-        return InventoryError(problems, file)
-
-    try:
-        text = fields.read(path)
-    except FileNotFoundError:
-        raise refuse(Problem("", "no such file; name an inventory that exists")) from None
-    except UnicodeDecodeError as error:
-        raise refuse(Problem("", f"must be UTF-8 text, is not at byte {error.start}")) from None
-    except OSError as error:
-        raise refuse(Problem("", f"cannot be read: {error.strerror}")) from None
-    try:
-        loader = _Composer(text)
-        try:
-            node = loader.get_single_node()
-        finally:
-            loader.dispose()
-    except yaml.MarkedYAMLError as error:
-        raise refuse(_no_yaml(error)) from None
-    except RecursionError:
-        raise refuse(Problem("", "is nested too deep")) from None
-    except yaml.YAMLError as error:  # a character that YAML does not allow
-        raise refuse(Problem("", f"is not YAML: {' '.join(str(error).split())}")) from None
-    if node is None:
-        raise refuse(
-            Problem("", "is empty; inventory/production.example.yml shows what belongs there")
-        )
-    if _values(node, {}) > MOST_VALUES:
-        raise refuse(Problem("", f"repeats itself (&, *) to more than {MOST_VALUES} values"))
     problems: list[Problem] = []
-    tree = _value(node, "", problems, ())
-    if problems:
-        raise refuse(*problems)
-    if not isinstance(tree, dict):
-        raise refuse(Problem("", "must be a mapping such as inventory/production.example.yml"))
-    return tree
+    node = _composed(path)
+    if isinstance(node, Problem):
+        problems.append(node)
+    elif _values(node, {}) > MOST_VALUES:
+        problems.append(Problem("", f"repeats itself (&, *) to more than {MOST_VALUES} values"))
+    elif isinstance(tree := _value(node, "", problems, ()), dict) and not problems:
+        return tree
+    no_mapping = Problem("", "must be a mapping such as inventory/production.example.yml")
+    raise InventoryError(problems or [no_mapping], shown_as or path)
+
+
+def _composed(path: Path) -> yaml.Node | Problem:
+    """The file as PyYAML's tree of nodes, or why it has none."""
+    try:
+        node: yaml.Node | None = yaml.compose(fields.read(path), _Composer)
+    except FileNotFoundError:
+        return Problem("", "no such file; name an inventory that exists")
+    except UnicodeDecodeError as error:
+        return Problem("", f"must be UTF-8 text, is not at byte {error.start}")
+    except OSError as error:
+        return Problem("", f"cannot be read: {error.strerror}")
+    except yaml.MarkedYAMLError as error:
+        return _no_yaml(error)
+    except RecursionError:
+        return Problem("", "is nested too deep")
+    except yaml.YAMLError as error:  # a character that YAML does not allow
+        return Problem("", f"is not YAML: {' '.join(str(error).split())}")
+    return node or Problem(
+        "", "is empty; inventory/production.example.yml shows what belongs there"
+    )
 
 
 def _no_yaml(error: yaml.MarkedYAMLError) -> Problem:

@@ -7,7 +7,9 @@ from typing import Any
 
 import yaml
 
-from cluster.inventory.load import Cluster, InventoryError, load
+from cluster.inventory.load import load
+from cluster.model import Cluster
+from cluster.problems import InventoryError
 
 BASE = """
 name: test

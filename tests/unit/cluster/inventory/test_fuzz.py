@@ -15,8 +15,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cluster.inventory import strict_yaml
-from cluster.inventory.load import InventoryError, load
+from cluster.inventory.load import load
 from cluster.model import Script
+from cluster.problems import InventoryError
 from cluster.settings.catalogue import names
 from tests.unit.cluster.files.test_render import sets_of
 from tests.unit.inventory_base import BASE, write

@@ -11,7 +11,9 @@ import pytest
 
 from cluster import model
 from cluster.inventory import draft, fit
-from cluster.inventory.load import Alert, Collector, InventoryError, PostgresqlSink, Script, load
+from cluster.inventory.load import load
+from cluster.model import Alert, Collector, PostgresqlSink, Script
+from cluster.problems import InventoryError
 from tests.unit.inventory_base import LAB, loaded, problems, write
 
 ROOT = Path(__file__).resolve().parents[4]

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from cluster.inventory.load import InventoryError
+from cluster.problems import InventoryError
 from tests.unit.inventory_base import LAB, loaded, problems
 
 ROWS: dict[str, list[dict[str, str]]] = yaml.safe_load(

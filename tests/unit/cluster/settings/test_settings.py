@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.inventory.load import Cluster
+from cluster.model import Cluster
 from cluster.settings import legal, pages, record_size
 from cluster.settings.catalogue import KINDS, catalogue, names
 from cluster.settings.values import (
