@@ -4,7 +4,8 @@ Every command begins with `begin()`: it loads the inventory that INVENTORY names
 line what it acts on, and enters the lab's network where the hosts are a lab's.
 """
 
-from connect.inventory import ROOT, VOTERS, WITHOUT, begin, cluster, die, moving
+from cluster.fields import ROOT
+from connect.inventory import VOTERS, WITHOUT, begin, cluster, die, moving
 from connect.servers import admin, consumer, producer, registry, topic_log, zookeeper_answer
 from connect.ssh import (
     CONNECT_SECONDS,

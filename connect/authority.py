@@ -42,7 +42,6 @@ from cluster.security import identities
 from cluster.security.identities import CLUSTER, OWN, Identity
 from cluster.settings.values import FEED
 from connect import signing
-from connect.inventory import ROOT
 
 PASSPHRASE = "passphrase"
 
@@ -126,7 +125,7 @@ class Authority:
         }
         try:
             done = subprocess.run(
-                command, cwd=ROOT, env={**os.environ, **told}, input=request,
+                command, cwd=fields.ROOT, env={**os.environ, **told}, input=request,
                 stdout=subprocess.PIPE, text=True, errors="replace", timeout=fields.ANSWER,
             )  # fmt: skip
         except (OSError, subprocess.TimeoutExpired) as error:

@@ -11,15 +11,15 @@ from functools import cache
 from pathlib import Path
 from typing import NoReturn
 
-from cluster.inventory.load import InventoryError, load
+from cluster.fields import ROOT
+from cluster.inventory.load import load
 from cluster.model import Cluster, Securing
-from cluster.problems import did_you_mean
+from cluster.problems import InventoryError, no_such
 from cluster.securing import stages
 from cluster.voters import between
 from lab.machine import LabError, enter
 from standfast import clients, textfile
 
-ROOT = Path(__file__).resolve().parents[1]
 WITHOUT = "WITHOUT"  # names the machines that are down for days: of make, and of fab's --without
 # Set for the deploys of `fab move-voter`: who votes between two of its steps.
 VOTERS = "STANDFAST_VOTERS"
@@ -48,8 +48,7 @@ def cluster() -> Cluster:
         die(str(error), code=2)
     away = frozenset(re.split(r"[\s,]+", os.environ.get(WITHOUT, "").strip(" ,"))) - {""}
     for name in sorted(away - found.machines.keys()):
-        hint = did_you_mean(name, found.machines) or f"; there are {', '.join(found.machines)}"
-        die(f"without {name}: no such machine{hint}", code=2)
+        die(f"without {name}: no such machine{no_such(name, found.machines)}", code=2)
     if not found.nodes.keys() - away:
         die("without all machines nothing is left", code=2)
     found = at_its_stage(replace(found, without=away))
@@ -81,7 +80,7 @@ def become_operator(of: Cluster) -> None:
     """
     os.environ[clients.IDENTITY] = ""
     if of.security:
-        from connect import authority  # which needs this module
+        from connect import authority  # it loads cryptography, which nothing else here needs
 
         own = authority.operator(of)
         os.environ[clients.IDENTITY] = str(own) if of.tls else ""
@@ -93,9 +92,11 @@ def moving() -> bool:
 
 
 @cache
-def begin(doing: str, file: object = None) -> Cluster:
-    """Say what is acted on, and enter its network. Returns the cluster. Ends where a machine that
-    is said to be down is not.
+def begin(doing: str) -> Cluster:
+    """Begin a command: load the inventory, print what it acts on, and enter a lab's network.
+
+    `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
+    operator's identity cannot be made, or a machine that --without names can be reached.
     """
     found = cluster()
     shown = os.path.relpath(found.path)

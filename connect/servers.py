@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.model import Cluster
 from connect.ssh import CONNECT_SECONDS
+from standfast import clients
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Producer
@@ -32,21 +33,18 @@ def registry(cluster: Cluster, timeout: float = 2 * CONNECT_SECONDS) -> dict[str
 
 def admin(cluster: Cluster) -> AdminClient:
     """An administrative client of the cluster's Kafka."""
-    from standfast import clients
 
     return clients.admin(cluster.bootstrap.split(","))
 
 
 def producer(cluster: Cluster, settings: dict[str, str]) -> Producer:
     """A producer with `settings`, librdkafka's names."""
-    from standfast import clients
 
     return clients.producer(settings, cluster.bootstrap.split(","))
 
 
 def consumer(cluster: Cluster, group: str, **more: str) -> Consumer:
     """A client that looks and changes nothing, as clients.reader has it."""
-    from standfast import clients
 
     return clients.reader(group, cluster.bootstrap.split(","), **more)
 

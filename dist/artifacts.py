@@ -10,7 +10,7 @@ import threading
 from functools import cache
 from pathlib import Path
 
-from cluster.files.layout import PROGRAMS
+from cluster.files.layout import OURS, PROGRAMS
 from cluster.files.render import Artifact, Artifacts
 from cluster.model import Cluster, Script, Server
 from cluster.releases import RELEASES
@@ -27,9 +27,8 @@ _building = threading.Lock()  # every host asks for the same archives at the sam
 def artifacts(cluster: Cluster) -> Artifacts:
     """What the cluster's hosts hold. Raises BuildError where an archive is missing, or is none.
 
-    A host's Python libraries differ from release to release, what they are made of does not: their
-    folder is named
-    after that, so that the same unit serves on every release.
+    The folder of a host's Python libraries is named after their sources, not after their bytes. The
+    bytes differ from one release of Debian to the next, and the same unit must serve on each.
     """
     kafka = _inspected(cluster.kafka, "kafka")
     zookeeper = _inspected(cluster.zookeeper, "zookeeper")
@@ -42,7 +41,7 @@ def artifacts(cluster: Cluster) -> Artifacts:
     return Artifacts(
         kafka=_server(kafka),
         zookeeper=_server(zookeeper),
-        host=Artifact(f"{PROGRAMS}/host/{host}", link=f"{PROGRAMS}/host/current"),
+        host=Artifact(f"{PROGRAMS}/host/{host}", link=OURS),
         agent=_agent(),
         scripts={
             c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(made_by, _requirements(c))}")

@@ -103,6 +103,11 @@ def machine() -> Machine:
     return cluster().machines[host.name]
 
 
+def program() -> str:
+    """The path of `standfast` on a host, in the version that this deploy brings."""
+    return f"{artifacts().host.path}/bin/standfast"
+
+
 @cache
 @or_stop
 def _rendered(name: str) -> dict[str, FileSet]:

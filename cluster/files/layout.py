@@ -1,14 +1,16 @@
 """Where everything lies on a host.
 
-Templates have it as `layout`. Three others cannot import it: standfast/on_disk/layout.py, and
-asking/look.py and tasks/roll/left.py, which are sent to a host alone. test_layout.py holds them
-against this.
+Templates have it as `layout`. Some files cannot import it: standfast/on_disk/layout.py; the scripts
+that are sent to a host alone (asking/look.py, asking/shown.py, tasks/roll/left.py,
+tasks/maintenance/needs.py); and cluster/settings/values.py. test_layout.py holds them against this.
 """
 
 SETS = "/etc/standfast"  # a folder for each service: its sets, and the links staged, current, good
 RUN = "/run/standfast"  # a folder for each service: what its process started with
 STATE = "/var/lib/standfast"  # a folder for each service of ours: what it must not forget
 PROGRAMS = "/opt/standfast"  # the archives, unpacked
+OURS = f"{PROGRAMS}/host/current"  # a link to the newest version of our own programs
+STANDFAST = f"{OURS}/bin/standfast"
 IDENTITIES = f"{SETS}/identity"  # a folder for each identity, in a cluster with TLS
 
 KAFKA = "/var/lib/kafka"  # the disk of a broker
@@ -17,6 +19,10 @@ META = f"{DATA}/meta.properties"  # whose it is: a broker that ever started has 
 ZOOKEEPER = "/var/lib/zookeeper"
 SNAPSHOTS = f"{ZOOKEEPER}/data"
 TRANSACTIONS = f"{ZOOKEEPER}/log"
+MYID = f"{SNAPSHOTS}/myid"  # the voter's number
+# Lets a voter begin empty. ZooKeeper looks for it beside its transaction log, where that has a
+# directory of its own (FileTxnSnapLog).
+INITIALIZE = f"{TRANSACTIONS}/initialize"
 
 PROFILE = "/etc/profile.d/standfast.sh"
 USERS = "/etc/sysusers.d/standfast.conf"
@@ -26,6 +32,8 @@ FIREWALL = "standfast-firewall.service"
 PROBE = f"{SETS}/probe/staged/probe.toml"
 TOPICS = f"{SETS}/topics/staged/topics.toml"
 COLLECTOR = f"{SETS}/{{}}/current/collector.toml"  # {}: its name
+PAGE = f"{SETS}/page/current/page.toml"
+REPLACEMENT = f"{STATE}/replacement.json"  # is on the new machine while `fab replace` is under way
 ROLLS = f"{STATE}/roll.jsonl"  # the journal of rolls
 GUARDED = f"{STATE}/guardian/journal.jsonl"  # what the guardian did
 METRICS = f"{STATE}/metrics"  # metrics that outlive a boot, and the site's own: *.prom

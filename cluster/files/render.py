@@ -12,9 +12,9 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
+from cluster.fields import ROOT
 from cluster.files import layout, readback
 from cluster.files.entrances import Entrance, entrances, listens, of_monitor
 from cluster.files.templating import environment
@@ -28,7 +28,6 @@ from cluster.settings import record_size
 from cluster.settings import values as settings
 from cluster.settings.protocol import newest
 
-ROOT = Path(__file__).resolve().parents[2]
 KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to read aloud
 
 

@@ -6,11 +6,11 @@ import json
 import tomllib
 from pathlib import Path
 
+from cluster.fields import ROOT
 from cluster.monitoring.agent import beans
 from cluster.monitoring.dashboards import dashboards
 from cluster.monitoring.rules import alarms
 
-ROOT = Path(__file__).resolve().parents[2]
 CATALOGUE = ROOT / "consumers/standfast/metrics/catalogue.toml"
 RUNBOOK = """\
 # Runbook: an alarm at a time

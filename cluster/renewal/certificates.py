@@ -58,9 +58,7 @@ def wrong(
     """
     if not files.get(OWN):
         return "is missing"
-    try:
-        found = x509.load_pem_x509_certificate(files[OWN].encode())
-    except ValueError:
+    if (found := loaded(files[OWN])) is None:
         return "cannot be read"
     if not signed_by(found, authorities[identity.authority]):
         return "is signed by another authority"
@@ -76,25 +74,25 @@ def wrong(
 
 
 def ended(there: Mapping[str, Mapping[str, str]], now: datetime) -> list[str]:
-    """The identities of a machine whose certificates are over. `there` as for due."""
-    found = []
-    for name, files in there.items():
-        try:
-            own = x509.load_pem_x509_certificate(files.get(OWN, "").encode())
-        except ValueError:
-            continue  # a deploy makes it anew
-        if own.not_valid_after_utc <= now:
-            found.append(name)
-    return found
+    """The identities of a machine whose certificates have ended; `there` is as for `due`. One that
+    cannot be read is not among them: a deploy makes it anew.
+    """
+    found = {name: loaded(files.get(OWN, "")) for name, files in there.items()}
+    return [name for name, own in found.items() if own and own.not_valid_after_utc <= now]
 
 
 def foreign(files: Mapping[str, str], authorities: Mapping[str, str]) -> bool:
-    """Whether none of the authorities signed an identity that is there."""
+    """Whether an identity has a readable certificate that none of the authorities signed."""
+    found = loaded(files.get(OWN, ""))
+    return found is not None and not any(signed_by(found, one) for one in authorities.values())
+
+
+def loaded(pem: str) -> x509.Certificate | None:
+    """The first certificate in a PEM text; None where it has none that can be read."""
     try:
-        found = x509.load_pem_x509_certificate(files.get(OWN, "").encode())
+        return x509.load_pem_x509_certificate(pem.encode())
     except ValueError:
-        return False
-    return not any(signed_by(found, one) for one in authorities.values())
+        return None
 
 
 def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]:

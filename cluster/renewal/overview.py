@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from cryptography import x509
 
 from cluster.model import Cluster, Host, Monitor, Node
+from cluster.renewal.certificates import loaded
 
 SOON = timedelta(days=30)
 RENEW = "fab renew"
@@ -68,9 +69,7 @@ def held(
     """A certificate, judged. `servers` are the answers of asking/shown.py for this identity;
     `stale`: its program runs since before the certificate was there.
     """
-    try:
-        own = x509.load_pem_x509_certificate(pem.encode())
-    except ValueError:
+    if (own := loaded(pem)) is None:
         why = "cannot be read" if pem else "is missing"
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
     found = [_ends(identity, own, now)]
@@ -80,14 +79,11 @@ def held(
         )
     serials = {}
     for place, answer in (servers or {}).items():
-        serials[place] = ""
-        try:
-            other = x509.load_pem_x509_certificate(answer["certificate"].encode())
-        except (KeyError, ValueError):
+        other = loaded(answer.get("certificate", ""))
+        serials[place] = number(other) if other else ""
+        if other is None:
             found.append((f"{place} shows none: {answer.get('complaint', 'nonsense')}", BAD))
-            continue
-        serials[place] = number(other)
-        if other != own:
+        elif other != own:
             ended = other.not_valid_after_utc <= now
             what = "one that has ended" if ended else "another one"
             found.append((f"{place} shows {what}: {RENEW}", BAD if ended else DUE))

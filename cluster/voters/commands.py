@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.files.layout import IDENTITIES, PROFILE, SETS, SNAPSHOTS
+from cluster.files.layout import IDENTITIES, MYID, PROFILE, SETS
 from cluster.model import UNITS
 from cluster.roll.commands import sh
 
@@ -26,13 +26,17 @@ def empty() -> str:
     return sh(_known(UNIT, there))
 
 
+def stop_for_good(unit: str) -> str:
+    """Stop a unit and let it start no more, if systemd knows it."""
+    return _known(unit, f"{{ systemctl stop {unit} && systemctl disable --quiet {unit}; }}")
+
+
 def retire(units: Mapping[str, str]) -> str:
     """Let these units, by service, start no more; forget their sets, and which voter it was."""
-    stop = "{{ systemctl stop {0} && systemctl disable --quiet {0}; }}"
     return sh(
-        *(_known(unit, stop.format(unit)) for unit in units.values()),
+        *map(stop_for_good, units.values()),
         *(f"find /etc/systemd -lname '{SETS}/{service}/*' -delete" for service in units),
         *(f"rm -rf {SETS}/{service} {IDENTITIES}/{service}" for service in units),
-        f"rm -f {SNAPSHOTS}/myid",
+        f"rm -f {MYID}",
         "sync",
     )

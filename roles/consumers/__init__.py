@@ -15,10 +15,7 @@ def start() -> None:
     for name in cluster().collectors:
         if not cluster().in_parts(name):
             # The collector itself would wait for ever, and a deploy say that all is well.
-            try_sink(
-                name=f"Try the sink of {name}",
-                wanted=roles.rendered()[name],
-                tool=f"{roles.artifacts().host.path}/bin/standfast",
-            )
+            wanted = roles.rendered()[name]
+            try_sink(name=f"Try the sink of {name}", wanted=wanted, tool=roles.program())
     sets = [roles.rendered()[name] for name in cluster().consumers]
     activate(name="Start the consumers", sets=sets, waits=roles.ready(sets))

@@ -10,7 +10,7 @@ from pyinfra.api import deploy
 from cluster.observed.seen import MachineSeen
 from cluster.renewal.certificates import foreign
 from cluster.security.identities import of_machine
-from connect import cluster
+from connect import authority, cluster
 from roles.identity.operations import remove, renew
 
 
@@ -35,16 +35,11 @@ def refusals(machines: Mapping[str, MachineSeen]) -> list[str]:
     """
     if not cluster().security:
         return []
-    from connect import authority
 
     signs = authority.of(cluster())
-    others = [
-        name
-        for name, seen in machines.items()
-        if any(foreign(files, signs.certificates) for files in seen.identities.values())
-    ]
     return [
         f"security.authority: {signs.folder} did not sign the certificates on {name}; name the "
         "folder that did, or bring it back"
-        for name in others
+        for name, seen in machines.items()
+        if any(foreign(files, signs.certificates) for files in seen.identities.values())
     ]

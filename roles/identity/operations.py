@@ -12,14 +12,13 @@ from pyinfra.api.host import Host
 from cluster.renewal import commands
 from cluster.renewal.certificates import due
 from cluster.security.identities import Identity
-from connect import cluster
+from connect import authority, cluster
 from roles.sets.facts import read
 
 
 @operation()
 def renew(wanted: Sequence[Identity]) -> Iterator[FunctionCommand]:
     """Make those that are missing, say something else than they should, or end soon."""
-    from connect import authority
 
     seen, signs = read(host), authority.of(cluster())
     there = seen.identities if seen else {}
@@ -34,7 +33,6 @@ def _make(state: State, host: Host, wanted: Sequence[Identity]) -> bool:
     """The machine makes the keys, this controller signs. False where that fails, which it says;
     pyinfra calls it with the first two.
     """
-    from connect import authority
 
     def run(command: str) -> str:
         done, output = host.run_shell_command(StringCommand(command), _sudo=True)

@@ -13,7 +13,7 @@ from connect import cluster
 from roles.base.facts import kind
 from roles.sets.operations import activate
 
-WAIT = f"/bin/standfast wait {PROBE} kafka --deadline 120"
+WAIT = f"wait {PROBE} kafka --deadline 120"
 
 
 def hold_disk_against_inventory() -> None:
@@ -33,7 +33,7 @@ def start() -> None:
     activate(
         name="Start Kafka, and wait until every broker is registered",
         sets=[roles.rendered()["kafka"]],
-        waits={"kafka": roles.artifacts().host.path + WAIT + every},
+        waits={"kafka": f"{roles.program()} {WAIT}{every}"},
     )
     guardian = [roles.rendered()["guardian"]]
     activate(name="Start the guardian", sets=guardian, waits=roles.ready(guardian))

@@ -17,7 +17,6 @@ from roles.topics.operations import apply
 def start() -> None:
     wanted = roles.rendered()["topics"]
     if host.name == inventory.get_group("kafka")[0].name:
-        tool = f"{roles.artifacts().host.path}/bin/standfast"
-        apply(name="Create and alter the topics", tool=tool, wanted=wanted)
+        apply(name="Create and alter the topics", tool=roles.program(), wanted=wanted)
     # Last: until then a deploy that was interrupted sets the passwords again.
     activate(name="Put the topics' list in place", sets=[wanted])

@@ -6,6 +6,7 @@ from pyinfra.api import FactBase
 from pyinfra.api.host import Host
 
 import roles
+from cluster.files.layout import STANDFAST
 
 
 class TopicDifferences(FactBase[str | None]):
@@ -24,6 +25,5 @@ class TopicDifferences(FactBase[str | None]):
 
 def differences(of: Host) -> str | None:
     """How the topics differed when the deploy began, as JSON; None where the host could not say."""
-    tool = f"{roles.artifacts().host.link}/bin/standfast"
     listed = roles.rendered(of.name)["topics"].files["topics.toml"]
-    return roles.once(of, TopicDifferences, tool=tool, _stdin=listed)
+    return roles.once(of, TopicDifferences, tool=STANDFAST, _stdin=listed)

@@ -13,7 +13,7 @@ from roles.sets.operations import activate
 from roles.zookeeper.facts import Voter, VoterState, may_bootstrap
 from roles.zookeeper.operations import bootstrap, myid
 
-WAIT = f"/bin/standfast wait {PROBE} zookeeper --deadline 90"
+WAIT = f"wait {PROBE} zookeeper --deadline 90"
 
 
 @deploy("ZooKeeper's data")
@@ -38,5 +38,5 @@ def start() -> None:
     activate(
         name="Start ZooKeeper, and wait until it serves",
         sets=[roles.rendered()["zookeeper"]],
-        waits={"zookeeper": roles.artifacts().host.path + WAIT},
+        waits={"zookeeper": f"{roles.program()} {WAIT}"},
     )

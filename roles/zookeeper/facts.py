@@ -7,11 +7,15 @@ from dataclasses import dataclass
 
 from pyinfra.api import FactBase
 
-from cluster.files.layout import KAFKA, META, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
-
-# ZooKeeper looks for it beside its transaction log, where that has a directory of its own
-# (FileTxnSnapLog).
-INITIALIZE = f"{TRANSACTIONS}/initialize"
+from cluster.files.layout import (
+    DATA,
+    INITIALIZE,
+    META,
+    MYID,
+    SNAPSHOTS,
+    TRANSACTIONS,
+    ZOOKEEPER,
+)
 
 
 @dataclass(frozen=True)
@@ -35,7 +39,7 @@ class Voter(FactBase[VoterState]):
 
     def command(self) -> str:
         return (
-            f"if [ -s {SNAPSHOTS}/myid ]; then echo myid $(cat {SNAPSHOTS}/myid); fi; "
+            f"if [ -s {MYID} ]; then echo myid $(cat {MYID}); fi; "
             f"if [ -e {INITIALIZE} ]; then echo initialize; fi; "
             f"if [ -e {META} ]; then echo kafka; fi; "
             f"find {ZOOKEEPER} -name 'snapshot.*' ! -path '{SNAPSHOTS}/version-2/*' "
@@ -75,7 +79,7 @@ def may_bootstrap(
         raise ValueError(
             f"no voter holds data, and there are Kafka's on {', '.join(brokers)}: an empty "
             "ensemble would know none of its topics. fab restore brings them back, also without a "
-            f"backup; only where its records are wanted no more, move {KAFKA}/data away everywhere"
+            f"backup; only where its records are wanted no more, move {DATA} away everywhere"
         )
     copies = [f"{name}:{voter.copy}" for name, voter in voters.items() if voter.copy]
     raise ValueError(

@@ -8,8 +8,8 @@ from pyinfra import host
 from pyinfra.api import operation
 
 import roles
-from cluster.files.layout import SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
-from roles.zookeeper.facts import INITIALIZE, Voter
+from cluster.files.layout import INITIALIZE, MYID, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
+from roles.zookeeper.facts import Voter
 
 FOLDERS = f"install -d -o zookeeper -g zookeeper -m 750 {ZOOKEEPER} {SNAPSHOTS} {TRANSACTIONS}"
 
@@ -30,8 +30,7 @@ def myid(number: int) -> Iterator[str]:
             "exit 1"
         )
         return
-    file = f"{SNAPSHOTS}/myid"
-    yield f"{FOLDERS} && echo {number} > {file} && chown zookeeper: {file} && sync {file}"
+    yield f"{FOLDERS} && echo {number} > {MYID} && chown zookeeper: {MYID} && sync {MYID}"
 
 
 @operation()

@@ -18,7 +18,16 @@ from rich.console import Console
 import connect
 import tasks
 from asking import ask
-from cluster.files.layout import META, SETS, SNAPSHOTS, TRANSACTIONS, UNITS, ZOOKEEPER
+from cluster.files.layout import (
+    INITIALIZE,
+    META,
+    MYID,
+    SETS,
+    SNAPSHOTS,
+    TRANSACTIONS,
+    UNITS,
+    ZOOKEEPER,
+)
 from cluster.health import servers as health
 from cluster.model import Cluster
 from cluster.observed.snapshot import snapshot
@@ -179,10 +188,10 @@ def begin(cluster: Cluster) -> None:
             f"{{ [ -e {own}/current ] || {{ {first} && systemctl daemon-reload; }}; }}",
             f"systemctl stop {unit}",
             f"install -d -o zookeeper -g zookeeper -m 750 {folders}",
-            f"echo {cluster.voters[name].zookeeper_id} > {SNAPSHOTS}/myid",
+            f"echo {cluster.voters[name].zookeeper_id} > {MYID}",
             f"echo {epoch} > {SNAPSHOTS}/version-2/currentEpoch",
             f"echo {epoch} > {SNAPSHOTS}/version-2/acceptedEpoch",
-            f"touch {TRANSACTIONS}/initialize",
+            f"touch {INITIALIZE}",
             f"chown -R zookeeper: {SNAPSHOTS} {TRANSACTIONS}",
             "sync",
         )

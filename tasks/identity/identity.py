@@ -5,8 +5,9 @@ from __future__ import annotations
 import sys
 
 import connect
-from cluster.problems import did_you_mean
+from cluster.problems import no_such
 from cluster.security.identities import CLUSTER, application, applications
+from connect import authority
 from standfast.clients import IDENTITY
 
 
@@ -19,12 +20,10 @@ def main(name: str) -> int:
         connect.die(f"identity: {cluster.name} has no `security`: anybody may connect", code=2)
     known = applications(cluster)
     if name not in known:
-        hint = did_you_mean(name, known) or f"; there are {', '.join(known)}"
-        connect.die(f"identity {name}: no such application{hint}", code=2)
+        connect.die(f"identity {name}: no such application{no_such(name, known)}", code=2)
     if name in cluster.password_files:
         believed = cluster.security.authority / f"{CLUSTER}.crt"
         connect.die(f"identity {name}: it shows a password; it needs {believed} alone", code=2)
-    from connect import authority
 
     try:
         folder = authority.of(cluster).kept(application(cluster, name))

@@ -14,7 +14,7 @@ import connect
 from cluster.maintenance.due import restart
 from cluster.model import UNITS, Cluster
 from cluster.observed.seen import Snapshot
-from cluster.problems import did_you_mean
+from cluster.problems import no_such
 from cluster.roll.due import Due
 from cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
 from cluster.words import listed
@@ -38,8 +38,7 @@ def main(which: str) -> int:
     here, there = chosen(cluster, which)
     if not here and not there:
         known = {i.name for node in cluster.managed.values() for i in of_machine(cluster, node)}
-        hint = did_you_mean(which, known) or f"; there are {', '.join(sorted(known))}"
-        connect.die(f"renew {which}: no such identity{hint}", code=2)
+        connect.die(f"renew {which}: no such identity{no_such(which, sorted(known))}", code=2)
     try:
         with lock.Lock(cluster, cluster.present, "a renewal") as held:
             return _renew(cluster, here, there, held)

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import connect
 from cluster.files import render
-from cluster.files.layout import PROGRAMS, RUN, SETS
+from cluster.files.layout import PAGE, RUN, STANDFAST
 from cluster.model import Cluster
 from cluster.observed.snapshot import NONSENSE
 from cluster.roll.commands import sh
@@ -19,7 +19,6 @@ from standfast.page.sight import Config, Sight
 from standfast.timeline.events import event
 from tasks.audit.audit import Asked
 
-TOOL = f"{PROGRAMS}/host/current/bin/standfast"
 METRICS = f"{{ cat {RUN}/*/metrics/*.prom 2>/dev/null || true; }}"
 UNKNOWN = (2, 127)  # exit codes: no such subcommand, no such program
 
@@ -57,9 +56,9 @@ def sight(cluster: Cluster, since: float) -> Sight:
 
 
 def _ask(cluster: Cluster, name: str, since: float) -> Sight:
-    command = sh(f"{TOOL} events {since}", METRICS)
+    command = sh(f"{STANDFAST} events {since}", METRICS)
     if name in cluster.monitors:
-        command = sh(f"{TOOL} page {SETS}/page/current/page.toml --since {since}")
+        command = sh(f"{STANDFAST} page {PAGE} --since {since}")
     done = connect.ended(cluster, name, command)
     if done.exited in UNKNOWN:
         raise OSError(f"{name}: it has no Standfast, or an earlier one: make deploy")

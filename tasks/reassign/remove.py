@@ -13,6 +13,7 @@ from cluster.model import Cluster
 from cluster.reassignment.spread import Copies, Move, drain
 from cluster.reassignment.steps import too_few
 from cluster.roll.commands import sh
+from cluster.voters.commands import stop_for_good
 from tasks.lock import Lock
 from tasks.reassign.ending import ending, rate_of
 from tasks.reassign.movement import Movement, Stopped
@@ -76,10 +77,8 @@ def _stop(cluster: Cluster, console: Console, host: str, clean: bool) -> None:
         console.print(f"{error}\n{host} must stay off, or be wiped", markup=False)
         return
     for service, unit in reversed(cluster.units(host).items()):
-        if service in there:  # of one that was disabled before, systemd knows nothing any more
-            known = f"systemctl cat {unit} >/dev/null 2>&1"
-            stop = f"{{ systemctl stop {unit} && systemctl disable --quiet {unit}; }}"
-            connect.run(cluster, host, sh(f"if {known}; then {stop}; fi"), STOP)
+        if service in there:
+            connect.run(cluster, host, sh(stop_for_good(unit)), STOP)
     console.print(f"{host}: its services are stopped, and start no more")
     if clean:
         connect.run(cluster, host, sh(*CLEAN), STOP)

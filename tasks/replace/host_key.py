@@ -13,6 +13,7 @@ import connect
 import tasks
 from cluster.model import Cluster
 from cluster.replace.known_hosts import fingerprint, renewed
+from standfast import textfile
 
 SECONDS = 20.0  # for ssh to show the machine's key
 WHERE = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
@@ -46,7 +47,8 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
             f"next: ssh-keygen -R '{entry}'; echo '{line}' >> ~/.ssh/known_hosts; "
             f"then fab replace {name}"
         )
-    _write(file, renewed(file.read_text() if file.exists() else "", {name, entry}, line))
+    text = renewed(file.read_text() if file.exists() else "", {name, entry}, line)
+    textfile.write(file.resolve(), text)  # as a whole: another ssh may be reading it
     connect.read_ssh_anew()
     console.print(f"{os.path.relpath(file)}: the key of {name} is renewed")
 
@@ -81,10 +83,3 @@ def _known(cluster: Cluster, name: str) -> list[str]:
     entry = address if port == 22 else f"[{address}]:{port}"
     lines = connect.ssh_files(cluster).known_hosts.read_text().splitlines()
     return [key for at, _, key in (line.partition(" ") for line in lines) if at == entry]
-
-
-def _write(file: Path, text: str) -> None:
-    """By a rename: another ssh may be reading it."""
-    new = file.resolve().with_name(f".{file.name}.new")
-    new.write_text(text)
-    new.replace(file.resolve())

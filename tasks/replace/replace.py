@@ -13,14 +13,13 @@ import subprocess
 import sys
 import time
 from functools import partial
-from pathlib import Path
 
 from rich.console import Console
 
 import connect
 import tasks
 from asking import ask
-from cluster.files.layout import STATE
+from cluster.files.layout import REPLACEMENT, STATE
 from cluster.health import servers as health
 from cluster.model import Cluster, Host
 from cluster.observed.seen import BARE, MachineSeen, Snapshot
@@ -41,7 +40,6 @@ from tasks.replace import copies, host_key
 from tasks.roll.dynamic import Declined, elect_preferred
 from tasks.roll.roll import Roll
 
-RECORD = f"{STATE}/replacement.json"
 PYTHON = 600.0  # seconds for apt to bring Python
 GONE = 30.0  # seconds for the old machine's sessions to end
 SETTLES = 180.0  # seconds for leaders and consumers to be where they belong
@@ -111,7 +109,7 @@ class Replacement:
             return code
         self.settle()
         code = self.sinks()
-        connect.run(self.cluster, self.name, f"rm -f {RECORD}")
+        connect.run(self.cluster, self.name, f"rm -f {REPLACEMENT}")
         self.say(f"is back, {time.monotonic() - began:.0f} s after the command began")
         return self.verify() or code
 
@@ -135,12 +133,9 @@ class Replacement:
 
     def begun(self) -> bool:
         """Whether a replacement is under way on the machine that answers, if one does."""
+        record = sh(f"cat {REPLACEMENT} 2>/dev/null || true")
         try:
-            return bool(
-                connect.run(
-                    self.cluster, self.name, sh(f"cat {RECORD} 2>/dev/null || true")
-                ).strip()
-            )
+            return bool(connect.run(self.cluster, self.name, record).strip())
         except OSError:  # it is off, or its key is not known yet
             return False
 
@@ -207,12 +202,8 @@ class Replacement:
     def note(self) -> None:
         """Write the record: from now on this is the new machine."""
         content = shlex.quote(json.dumps({"since": time.time(), "by": me()}))
-        folder = str(Path(RECORD).parent)
-        connect.run(
-            self.cluster,
-            self.name,
-            sh(f"mkdir -p {folder}", f"echo {content} > {RECORD}", f"sync {RECORD}"),
-        )
+        write = sh(f"mkdir -p {STATE}", f"echo {content} > {REPLACEMENT}", f"sync {REPLACEMENT}")
+        connect.run(self.cluster, self.name, write)
 
     # --- what is done ---
 

@@ -8,9 +8,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from cluster.fields import ROOT
 from cluster.files import unitfile
 from cluster.files.layout import DATA
-from cluster.files.render import ROOT, Artifact, Artifacts, FileSet, file_sets
+from cluster.files.render import Artifact, Artifacts, FileSet, file_sets
 from cluster.inventory.load import load
 from cluster.model import Cluster, Host, Voter
 from cluster.observed.seen import (

@@ -1,11 +1,18 @@
-"""Where everything lies on a host is said in one place, and in two that cannot import it."""
+"""Where everything lies on a host is said in one place, and in the few that cannot import it."""
 
 from __future__ import annotations
 
-from asking import look
+from dataclasses import replace
+from pathlib import Path
+
+from asking import look, shown
 from cluster.files import layout
+from cluster.model import Security
+from cluster.settings.values import producer_settings
 from standfast.on_disk import layout as on_hosts
+from tasks.maintenance import needs
 from tasks.roll import left
+from tests.unit import verify_base
 
 
 def test_the_hosts_own_programs_look_where_the_controller_puts_it() -> None:
@@ -17,6 +24,14 @@ def test_what_is_left_of_old_sets_and_archives_is_looked_for_where_they_lie() ->
     assert [str(at) for at in (left.SETS, left.ARCHIVES, left.RUN)] == [
         layout.SETS, layout.PROGRAMS, layout.RUN,
     ]  # fmt: skip
+
+
+def test_clients_and_scripts_find_an_identity_where_it_is_put() -> None:
+    secured = replace(verify_base.lab(), security=Security(Path("authority")))
+    values = {row.name: row.value for row in producer_settings(secured, "archive")}
+    assert values["ssl.key.location"] == f"{layout.IDENTITIES}/archive/identity.pem"
+    assert str(shown.OWN) == f"{layout.IDENTITIES}/root/identity.pem"
+    assert str(needs.RUN) == layout.RUN
 
 
 def test_a_look_at_a_machine_reads_what_lies_there() -> None:
