@@ -1,32 +1,5 @@
 """The tasks of every day: `fab --list`. INVENTORY names the cluster (default: the lab).
 
-fab plan        what a deploy and a roll would do, and why; changes nothing
-fab roll        make live what a deploy staged, one host at a time
-fab reboot      reboot a machine, or all, one after the other, behind the roll's gates
-fab prune       remove old sets and archives, and what was put aside, which it shows first
-fab patch       Debian's packages on one machine after the other, with the restarts that they need
-fab status      how the cluster is, and what to do next; changes nothing
-fab page        the same and its history as a page for a browser
-fab timeline    who did what, what failed and what recovered
-fab support     one archive of all that for whoever is asked for help, without secrets
-fab scrape-config  what a Prometheus of your own needs
-fab audit       is each record of the log in the sinks? changes nothing
-fab refill      bring what the sinks lack from the log; --into: its records into a file or a topic
-fab add         a machine that the inventory names becomes a broker, with its share of the copies
-fab remove      the other brokers take over a machine's copies, and it is stopped
-fab last-stand  let the hosts that are left go on without a quorum of the others
-fab rescue      partitions whose in-sync copies are gone: what the others hold of them
-fab rejoin      bring a machine back after a last stand, one at a time
-fab backup      ZooKeeper's tree, the inventory and the sets' fingerprints, in one file
-fab restore     every voter's data are gone: ZooKeeper's tree out of a backup and the disks
-fab replace     a bare machine takes the place of one that died for good
-fab identity    with TLS: the folder that lets a feed, or another program elsewhere, connect
-fab certs       every certificate, until when it is good, and whether the servers show it
-fab renew       all certificates anew, now: also where they have ended and nothing connects
-fab authority   other authorities take over, in two steps
-fab secure      a running cluster moves from plaintext to TLS, stage by stage
-fab move-voter  the running ensemble gets the inventory's voters, one at a time
-
 Over 300 lines: fab reads all tasks from this one file. It holds their options, and no logic.
 """
 
