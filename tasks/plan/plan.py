@@ -28,9 +28,9 @@ from __future__ import annotations
 
 import json
 import textwrap
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict
-from typing import Any
+from typing import Any, TypeVar
 
 from rich.console import Console
 from rich.text import Text
@@ -50,6 +50,12 @@ from tasks.plan.topics import differences
 
 PARTS = ("machines", "topics", "registry", "overrides")
 COLOURS = {"+": "green", "-": "red", "@": "cyan"}
+T = TypeVar("T")
+KINDS = {  # of steps, each with its title
+    "restarts": "Only a restart makes it live: the roll restarts, one process at a time",
+    "applied": "Taken without a restart: the roll applies it to what runs",
+    "links": "Comments alone: the roll notes it, no process is touched",
+}
 NOTHING = "nothing to do: every host has what the inventory asks for, and runs it"
 
 
@@ -95,7 +101,7 @@ def following(found: Plan) -> str:
 
 def kinds(steps: Iterable[Step]) -> dict[str, list[Step]]:
     """The steps by what they mean for the process."""
-    found: dict[str, list[Step]] = {"restarts": [], "applied": [], "links": []}
+    found: dict[str, list[Step]] = {kind: [] for kind in KINDS}
     for step in steps:
         kind = "applied" if step.changes else "links"
         found["restarts" if step.kind == "restart" else kind].append(step)
@@ -136,73 +142,75 @@ def _row(step: Step) -> dict[str, Any]:
 # --- for people ---
 
 
-def show(found: Plan, out: Console) -> None:
-    """The plan, in the order in which things would happen; what keeps it from being one last."""
+class _Sheet:
+    """Prints the lines of a plan, wrapped to the console's width."""
 
-    def line(text: str, left: int = 2, style: str = "") -> None:
+    def __init__(self, out: Console) -> None:
+        self.out = out
+
+    def line(self, text: str, left: int = 2, style: str = "") -> None:
         shown = textwrap.fill(
-            text, out.width, initial_indent=" " * left, subsequent_indent=" " * (left + 2),
+            text, self.out.width, initial_indent=" " * left, subsequent_indent=" " * (left + 2),
             break_long_words=False, break_on_hyphens=False,
         )  # fmt: skip
-        out.print(Text(shown, style=style), soft_wrap=True)
+        self.out.print(Text(shown, style=style), soft_wrap=True)
 
-    def title(text: str, style: str = "bold") -> None:
-        out.print()
-        line(text, 0, style)
+    def title(self, text: str, style: str = "bold") -> None:
+        self.out.print()
+        self.line(text, 0, style)
 
+    def section(self, title: str, rows: Collection[T], style: str = "bold") -> Collection[T]:
+        """Print the title where there are rows; returns the rows."""
+        if rows:
+            self.title(title, style)
+        return rows
+
+    def change(self, change: Change, left: int, mark: str = "") -> None:
+        self.line(f"{change.what}{mark}", left)
+        if change.why:
+            self.line(change.why, left + 2, "dim")
+
+
+def show(found: Plan, out: Console) -> None:
+    """Print the plan in the order in which things would happen, and last what forbids it."""
+    sheet = _Sheet(out)
+    _show_deploy(sheet, found)
+    _show_roll(sheet, found.steps)
+    for note in sheet.section("Good to know", found.notes):
+        sheet.line(note)
+    title = "Refused: a deploy ends before it changes any host"
+    for refusal in sheet.section(title, found.refused, "bold red"):
+        where = f" ({', '.join(refusal.hosts)})" if len(refusal.hosts) > 1 else ""
+        sheet.line(f"{refusal.what}: {refusal.old} -> {refusal.new}{where}", style="bold")
+        sheet.line(f"{refusal.why}; {refusal.instead}", 4)
+    for what in sheet.section("Could not be asked: so this is no plan", found.unasked, "bold red"):
+        sheet.line(f"{what}: {found.unasked[what]}")
+    word = following(found)
+    sheet.title(f"next: {word}" if word else NOTHING)
+
+
+def _show_deploy(sheet: _Sheet, found: Plan) -> None:
     if found.install:
-        title("Never deployed to: a deploy installs and starts everything")
-        line(", ".join(found.install))
-    if found.files:
-        title("Staged by a deploy (nothing that runs is touched by that)")
-    for diff in found.files:
-        line(f"{diff.service}/{diff.file} on {', '.join(diff.hosts)}", style="bold")
+        sheet.title("Never deployed to: a deploy installs and starts everything")
+        sheet.line(", ".join(found.install))
+    title = "Staged by a deploy (nothing that runs is touched by that)"
+    for diff in sheet.section(title, found.files):
+        sheet.line(f"{diff.service}/{diff.file} on {', '.join(diff.hosts)}", style="bold")
         for text in diff.lines:
             # Not wrapped: a line of a diff is copied, and read by its first character.
-            style = COLOURS.get(text[:1], "dim")
-            out.print(Text(f"    {text}", style=style), soft_wrap=True)
-    if found.mends:
-        title("Put right by a deploy")
-    for mend in found.mends:
-        line(f"{', '.join(mend.hosts)}: {mend.what}")
-    if found.topics:
-        title("Topics: changed by a deploy, at once")
-    for change in found.topics:
-        _change(line, change, 2)
-    by = kinds(found.steps)
-    for kind, text in (
-        ("restarts", "Only a restart makes it live: the roll restarts, one process at a time"),
-        ("applied", "Taken without a restart: the roll applies it to what runs"),
-        ("links", "Comments alone: the roll notes it, no process is touched"),
-    ):
-        if by[kind]:
-            title(text)
-        for step in by[kind]:
+            sheet.out.print(Text(f"    {text}", COLOURS.get(text[:1], "dim")), soft_wrap=True)
+    for mend in sheet.section("Put right by a deploy", found.mends):
+        sheet.line(f"{', '.join(mend.hosts)}: {mend.what}")
+    for change in sheet.section("Topics: changed by a deploy, at once", found.topics):
+        sheet.change(change, 2)
+
+
+def _show_roll(sheet: _Sheet, steps: Iterable[Step]) -> None:
+    for kind, of in kinds(steps).items():
+        for step in sheet.section(KINDS[kind], of):
             word = "; it does not run, and comes first" if step.down else ""
             already = " (staged already)" if step.staged else ""
-            line(f"{step.service} on {', '.join(step.hosts)}{already}{word}", style="bold")
+            sheet.line(f"{step.service} on {', '.join(step.hosts)}{already}{word}", style="bold")
             for change in step.changes:
                 along = change.live and kind == "restarts" and not step.down
-                _change(line, change, 4, " (needs no restart by itself)" if along else "")
-    if found.notes:
-        title("Good to know")
-    for note in found.notes:
-        line(note)
-    if found.refused:
-        title("Refused: a deploy ends before it changes any host", "bold red")
-    for refusal in found.refused:
-        where = f" ({', '.join(refusal.hosts)})" if len(refusal.hosts) > 1 else ""
-        line(f"{refusal.what}: {refusal.old} -> {refusal.new}{where}", style="bold")
-        line(f"{refusal.why}; {refusal.instead}", 4)
-    if found.unasked:
-        title("Could not be asked: so this is no plan", "bold red")
-    for what, why in found.unasked.items():
-        line(f"{what}: {why}")
-    word = following(found)
-    title(f"next: {word}" if word else NOTHING)
-
-
-def _change(line: Any, change: Change, left: int, mark: str = "") -> None:
-    line(f"{change.what}{mark}", left)
-    if change.why:
-        line(change.why, left + 2, "dim")
+                sheet.change(change, 4, " (needs no restart by itself)" if along else "")
