@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import Any, TypeVar
 
 from rich.console import Console
 
 import connect
 from cluster.files.render import FileSet, file_sets
 from cluster.model import Cluster
+from cluster.observed.snapshot import MISSHAPEN, NONSENSE
 from dist.artifacts import artifacts
 from dist.errors import BuildError
 
 WIDE = 120  # columns, where there is no terminal
+T = TypeVar("T")
 
 
 def render(cluster: Cluster) -> dict[str, list[FileSet]]:
@@ -26,11 +30,46 @@ def render(cluster: Cluster) -> dict[str, list[FileSet]]:
 
 
 def rendered(cluster: Cluster) -> dict[str, list[FileSet]]:
-    """As render; what is missing ends it, with the sentence and exit 1."""
+    """As render, but exits with 1 and the error's sentence where something is missing."""
     try:
         return render(cluster)
     except (BuildError, OSError) as error:
         connect.die(str(error))
+
+
+def run_on(
+    cluster: Cluster, names: Iterable[str], command: str, seconds: float = 30
+) -> dict[str, str | OSError]:
+    """Run one command on several machines at once, as connect.run does. Returns by machine what it
+    printed, or its error.
+    """
+    return connect.each(names, lambda name: connect.run(cluster, name, command, seconds))
+
+
+def read_from(
+    cluster: Cluster, name: str, command: str, read: Callable[[Any], T], seconds: float = 30
+) -> T:
+    """Run a command that prints JSON on a machine, and return what `read` makes of that. Raises
+    OSError where the command fails, or its answer makes no sense.
+    """
+    try:
+        return read(json.loads(connect.run(cluster, name, command, seconds)))
+    except MISSHAPEN as error:
+        raise OSError(f"{name}: {NONSENSE} ({error})") from None
+
+
+def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
+    """Split what connect.each returns into the answers and the errors' sentences, by machine."""
+    good = {name: of for name, of in answers.items() if not isinstance(of, OSError)}
+    return good, {name: str(of) for name, of in answers.items() if name not in good}
+
+
+def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
+    """The answers of connect.each, where every machine gave one. Raises the first OSError."""
+    for answer in answers.values():
+        if isinstance(answer, OSError):
+            raise answer
+    return split(answers)[0]
 
 
 def console() -> Console:
@@ -52,6 +91,11 @@ def interruptible(task: str) -> Iterator[None]:
 def agreed(task: str, question: str) -> bool:
     """Whether the operator says yes. Where nobody can be asked it ends with exit 2."""
     return _answer(task, f"{question} [y/N] ", "--yes") in (["y"], ["yes"])
+
+
+def may(cluster: Cluster, yes: bool, task: str, question: str) -> bool:
+    """Whether a task may change the cluster: with --yes, in a lab, or where the operator agrees."""
+    return yes or cluster.is_lab or agreed(task, question)
 
 
 def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes") -> bool:

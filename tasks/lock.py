@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 import connect
 from cluster.files.layout import RUN
 from cluster.model import Cluster
+from tasks import run_on
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -88,7 +89,7 @@ def announce(cluster: Cluster, doing: str) -> None:
     """
     line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, revision {revision()}"
     command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
-    connect.each(cluster.present, lambda name: connect.run(cluster, name, command, ANSWER))
+    run_on(cluster, cluster.present, command, ANSWER)
 
 
 class Lock:

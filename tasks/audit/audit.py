@@ -91,6 +91,11 @@ class Found:
         return sum(len(getattr(p, what)) for p in every)
 
     @property
+    def unasked(self) -> bool:
+        """Whether a host could not be asked: then nobody knows what is missing."""
+        return any(audit.unasked for audit in self.audits.values())
+
+    @property
     def code(self) -> int:
         """The exit code: 0 whole, 3 whole but for dead letters; 1 not, or there was nothing to
         judge, or not everything could be read.
@@ -184,8 +189,8 @@ def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     for host, answer in answers.items():
         if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
             answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")
-    unasked = {h: str(a) for h, a in answers.items() if isinstance(a, OSError)}
-    return together((a for a in answers.values() if not isinstance(a, OSError)), unasked)
+    told, unasked = tasks.split(answers)
+    return together(told.values(), unasked)
 
 
 def patience(promise: Promise, asked: Asked) -> float:
@@ -198,18 +203,15 @@ def patience(promise: Promise, asked: Asked) -> float:
 def printed(
     cluster: Cluster, name: str, line: str, seconds: float = SECONDS
 ) -> dict[str, dict[str, Any] | OSError]:
-    """What a command prints, as JSON; see on_its_hosts."""
-
-    def on(host: str) -> dict[str, Any]:
-        answer: dict[str, Any] = json.loads(connect.run(cluster, host, line, seconds))
-        return answer
-
-    return on_its_hosts(cluster, name, on)
+    """Run a command that prints JSON on the hosts of a collector's sink, as on_its_hosts does."""
+    return on_its_hosts(
+        cluster, name, lambda host: json.loads(connect.run(cluster, host, line, seconds))
+    )
 
 
 def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[str, T | OSError]:
-    """`ask(host)` for all hosts that keep a part of a collector's sink (SQLite), or for the first
-    that answers (PostgreSQL). A host that cannot be asked has its OSError as its answer.
+    """Call `ask(host)` for all hosts that keep a part of a collector's sink (SQLite), or for the
+    first that answers (PostgreSQL). Returns each host's answer, or its OSError.
     """
     if cluster.in_parts(name):
         return connect.each(cluster.there(cluster.hosts), ask)

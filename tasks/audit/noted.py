@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 
-import connect
+import tasks
 from cluster.files.layout import METRICS
 from cluster.model import Cluster
 from cluster.roll.commands import sh
@@ -29,8 +29,8 @@ def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int =
             commands += [f"printf %s {shlex.quote(content)} > {path}.new", f"mv {path}.new {path}"]
     if commands:
         command = sh(f"mkdir -p {METRICS}", *commands)
-        answers = connect.each(cluster.present, lambda name: connect.run(cluster, name, command))
-        if all(isinstance(answer, OSError) for answer in answers.values()):
+        noted, _ = tasks.split(tasks.run_on(cluster, cluster.present, command))
+        if not noted:
             print("standfast: audit: no machine could note it for the metrics", file=sys.stderr)
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import json
 import shlex
+from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from rich.console import Console
@@ -31,28 +31,19 @@ PAIRS = 400  # ranges in one command: each may have a topic's name, and a comman
 Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (first, last) offsets
 
 
-@dataclass
-class Brought:
-    """Counts of records: now in the sink, there already, and such that no sink takes them."""
-
-    stored: int = 0
-    seen: int = 0
-    unfit: int = 0
-
-
 def main(collector: str, topic: str, since: str, until: str, rate: float, yes: bool) -> int:
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     missing = found.count("missing")
-    if any(audit.unasked for audit in found.audits.values()):
+    if found.unasked:
         connect.die("refill: not every host could be asked, so what is missing is not known")
     if not missing:
         console.print("nothing to bring")
         say_gone(console, found)
         return 0 if found.code == auditing.BUT_FOR_LETTERS else found.code
-    if not (yes or cluster.is_lab or tasks.agreed("refill", f"bring {missing:,} records?")):
+    if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
     try:
@@ -73,7 +64,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     cluster, console = connect.begin("refill of"), tasks.console()
     names = auditing.chosen(cluster, collector, topic)
     question = f"bring the dead letters of {' and '.join(names)} into their sinks?"
-    if not (yes or cluster.is_lab or tasks.agreed("refill", question)):
+    if not tasks.may(cluster, yes, "refill", question):
         connect.die("refill: nothing was changed", code=1)
     options = f"--dead-letters --rate {rate:g}" + (
         f" --topic {shlex.quote(topic)}" if topic else ""
@@ -101,8 +92,7 @@ def brought_back(answer: Mapping[str, Any]) -> str:
     if not (brought or left):
         return "no dead letters"
     said = f"{many(brought, 'dead letter')} brought back"
-    unfit = sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)
-    if unfit:
+    if unfit := _unfit(answer):
         said += f"; {unfit:,} are still such that the sink does not take them"
     if left > unfit:
         said += f"; {left - unfit:,} can no longer be had, or not whole"
@@ -121,25 +111,22 @@ def bring_all(
     cluster: Cluster, console: Console, found: auditing.Found, missing: int, rate: float
 ) -> int:
     """Each collector's missing records, on one host, with a bar."""
-    total = Brought()
+    total = Counter[str]()
     with Progress(console=console, transient=True) as progress:
         bar = progress.add_task("bringing", total=missing)
         for name, audit in found.audits.items():
             host = _host(cluster, audit)
             for part, size in parts(audit):
-                one = bring(cluster, host, name, part, size, rate)
-                total.stored += one.stored
-                total.seen += one.seen
-                total.unfit += one.unfit
+                total.update(bring(cluster, host, name, part, size, rate))
                 progress.advance(bar, size)
-    left = missing - total.stored - total.seen - total.unfit
-    console.print(f"brought {total.stored:,} of {missing:,} records")
+    left, unfit = missing - total.total(), total["unfit"]
+    console.print(f"brought {total['stored']:,} of {missing:,} records")
     if left:
         console.print(Text(f"{left:,} can no longer be had: they are older than the log", "red"))
-    if total.unfit:
-        console.print(Text(f"{total.unfit:,} are such that no sink takes them", "red"))
+    if unfit:
+        console.print(Text(f"{unfit:,} are such that no sink takes them", "red"))
     gone = say_gone(console, found)
-    return 1 if left or total.unfit or gone else 0
+    return 1 if left or unfit or gone else 0
 
 
 def _host(cluster: Cluster, audit: Audit) -> str:
@@ -167,10 +154,19 @@ def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
         yield part, size
 
 
-def bring(cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float) -> Brought:
-    """One piece of `size` records, by the collector's own program on a host. Raises OSError."""
+def bring(
+    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float
+) -> dict[str, int]:
+    """Have the collector's own program on a host bring one piece of `size` records.
+
+    Returns how many are now "stored", were "seen" in the sink already, and are "unfit" for any
+    sink. Raises OSError.
+    """
     wanted = shlex.quote(json.dumps(part))
     line = auditing.command(cluster, name, "refill", f"--rate {rate:g} --offsets {wanted}")
     answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
-    unfit = sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)
-    return Brought(answer["stored"], answer["seen"], unfit)
+    return {"stored": answer["stored"], "seen": answer["seen"], "unfit": _unfit(answer)}
+
+
+def _unfit(answer: Mapping[str, Any]) -> int:
+    return sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)

@@ -103,7 +103,7 @@ def target_of(cluster: Cluster, asked: Asked, into: str, yes: bool) -> Into:
         _known(found, asked.topic, "--topic")
         _known(found, name, "--into", "; make deploy creates those of the inventory")
         question = f"write records of {asked.topic} into {name}?"
-        if not (yes or cluster.is_lab or tasks.agreed("refill", question)):
+        if not tasks.may(cluster, yes, "refill", question):
             connect.die("refill: nothing was changed")
         return IntoTopic(cluster, name, same=found[name] == found[asked.topic])
     path = Path(into)

@@ -37,7 +37,7 @@ def show(console: Console, found: Found) -> None:
                 console.print(Text(f"- {line}", "yellow"))
         for line in letters(audit):
             console.print(Text(f"- {line}", "yellow"))
-    if found.ledger and not any(audit.unasked for audit in found.audits.values()):
+    if found.ledger and not found.unasked:
         lost = len(found.unlogged)
         words = f"{found.ledger}: {found.acknowledged:,} acknowledged, {lost:,} not in the log"
         more = f": sequences {found.unlogged.text(NAMED)}" if lost else ""
@@ -127,7 +127,7 @@ def verdict(found: Found) -> str:
     waiting, dead = found.count("waiting"), found.count("dead")
     later = f"; {waiting:,} not collected yet" if waiting else ""
     held = f"the sinks hold {many(found.count('log') - waiting - dead, 'record')} of the log"
-    if any(audit.unasked for audit in found.audits.values()):
+    if found.unasked:
         return "not every host could be asked, so what is missing is not known"
     if found.code == 0:
         return f"whole: {held}{later}"

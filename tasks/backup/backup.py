@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import time
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -78,13 +77,11 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
     if CLUSTER not in nodes:
         raise OSError("ZooKeeper knows no cluster: no broker ever started; next: fab status")
     about = {"name": cluster.name, "at": time.time(), "by": me()}
-    links = connect.each(cluster.nodes, lambda name: connect.run(cluster, name, sh(LINKS)))
+    links, silent = tasks.split(tasks.run_on(cluster, cluster.nodes, sh(LINKS)))
     sets = {
         name: dict(line.split(" ", 1) for line in sorted(of.splitlines()))
         for name, of in links.items()
-        if isinstance(of, str)
     }
-    silent = {name: str(of) for name, of in links.items() if isinstance(of, OSError)}
     return Backup(about, nodes, sets, files(cluster)), silent
 
 
@@ -118,5 +115,4 @@ def write(file: Path, content: bytes) -> None:
         os.link(partial, file)  # a rename would take the place of a file that is there
         sync_folder(file.parent)
     finally:
-        with suppress(FileNotFoundError):
-            partial.unlink()
+        partial.unlink(missing_ok=True)

@@ -83,7 +83,7 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
     if refused := refusal(cluster, serving):
         ensemble.refuse("restore", refused)
     question = "Stop every broker, and let ZooKeeper begin anew?"
-    if not (yes or cluster.is_lab or tasks.agreed("restore", question)):
+    if not tasks.may(cluster, yes, "restore", question):
         connect.die("restore: nothing was changed")
     _everywhere(cluster, cluster.hosts, STOP, STOPPED)
     console.print("the brokers are stopped, and their disks are read")
@@ -197,7 +197,7 @@ def begin(cluster: Cluster) -> None:
         )
         return connect.run(cluster, name, command, ensemble.STEP)
 
-    _good(connect.each(voters, prepared))
+    tasks.all_of(connect.each(voters, prepared))
     _everywhere(cluster, voters, f"systemctl start --no-block {unit}", STOPPED)
     numbers = [voter.zookeeper_id for voter in cluster.voters.values()]
     for name in voters:
@@ -231,11 +231,4 @@ def _everywhere(
     cluster: Cluster, names: Mapping[str, object], command: str, seconds: float
 ) -> dict[str, str]:
     """What a command prints on each machine. Raises OSError where it fails on any."""
-    return _good(connect.each(names, lambda name: connect.run(cluster, name, command, seconds)))
-
-
-def _good(answers: Mapping[str, str | OSError]) -> dict[str, str]:
-    for answer in answers.values():
-        if isinstance(answer, OSError):
-            raise answer
-    return {name: str(answer) for name, answer in answers.items()}
+    return tasks.all_of(tasks.run_on(cluster, names, command, seconds))

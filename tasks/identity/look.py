@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
 import connect
+import tasks
 from asking import ask, shown
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
-from cluster.observed.snapshot import NONSENSE, snapshot
+from cluster.observed.snapshot import snapshot
 from cluster.renewal.certificates import foreign
 from cluster.renewal.overview import Held, held, listeners
 from cluster.security import identities
@@ -72,13 +72,7 @@ def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError
 
     def one(name: str) -> Shown:
         places = [p for of in listeners(cluster, cluster.managed[name]).values() for p in of]
-        try:
-            answer: Shown = json.loads(
-                connect.run(cluster, name, shlex.join(["python3", "-c", SHOWN, *places]))
-            )
-        except ValueError as error:
-            raise OSError(f"{name}: {NONSENSE} ({error})") from None
-        return answer
+        return tasks.read_from(cluster, name, shlex.join(["python3", "-c", SHOWN, *places]), dict)
 
     return connect.each(names, one)
 

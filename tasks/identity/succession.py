@@ -32,7 +32,7 @@ def main(retire: bool, yes: bool) -> int:
     """
     cluster = begun("authority", "authorities of")
     again = "fab authority --retire" if retire else "fab authority"
-    if not (yes or cluster.is_lab or tasks.agreed("authority", END if retire else BEGIN)):
+    if not tasks.may(cluster, yes, "authority", END if retire else BEGIN):
         return 1
     with (
         lock.ending("authority", again),
@@ -101,7 +101,6 @@ def _settle(cluster: Cluster) -> None:
         wanted = of_machine(cluster, cluster.managed[name])
         if lacks := due(wanted, machine.identities, signs.certificates, now):
             there[name] = list(lacks)
-    for error in renew.give(cluster, there).values():
-        raise error
+    tasks.all_of(renew.give(cluster, there))
     for why in renew.late(cluster, cluster.nodes):
         raise OSError(why)

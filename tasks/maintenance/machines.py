@@ -6,7 +6,6 @@ what is due, and how a machine is taken down and watched until it is well again.
 
 from __future__ import annotations
 
-import json
 import shlex
 import sys
 import time
@@ -23,7 +22,7 @@ from cluster.model import Cluster
 from cluster.observed.seen import MachineSeen, Snapshot
 from cluster.roll.commands import sh
 from cluster.roll.due import MACHINE, PACKAGES, WHOLE, Due
-from tasks import rendered
+from tasks import read_from, rendered, run_on
 from tasks.lock import Held, Lock
 from tasks.roll.roll import Roll
 from tasks.roll.step import EVERY, Stepper, Stopped, Unwell
@@ -70,10 +69,7 @@ def look(
 
     def one(name: str) -> Needs:
         line = shlex.join([*program, *cluster.units(name).values()])
-        try:
-            return needs(json.loads(connect.run(cluster, name, line, seconds=90)))
-        except (ValueError, KeyError, TypeError, AttributeError) as error:
-            raise OSError(f"{name}: an answer that makes no sense ({error})") from None
+        return read_from(cluster, name, line, needs, seconds=90)
 
     return connect.each(names, one)
 
@@ -142,10 +138,7 @@ class Patches(Machines):
     def run(self, yes: bool) -> int:
         """As a roll's, with the lists of packages asked for anew first."""
         update = sh(commands.unlocked(commands.UPDATE))
-        asked = connect.each(
-            self.names, lambda name: connect.run(self.cluster, name, update, seconds=INSTALL)
-        )
-        for name, said in asked.items():
+        for name, said in run_on(self.cluster, self.names, update, INSTALL).items():
             if isinstance(said, OSError):
                 connect.die(f"patch: {name} does not know what is new: {said}")
         return super().run(yes)

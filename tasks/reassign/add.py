@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import connect
 import tasks
-from cluster.reassignment.spread import Copies, Move, spread
-from cluster.reassignment.steps import too_few
+from cluster.reassignment.spread import spread
 from tasks.deploy import deploy
 from tasks.lock import Lock
 from tasks.reassign.ending import ending, rate_of
-from tasks.reassign.movement import Movement, Stopped
+from tasks.reassign.movement import Movement, planner
 from tasks.reassign.screen import show
 from tasks.recovery import ensemble
 
@@ -20,14 +19,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
     # One that is down for days keeps no copy: it could not be filled, and nobody misses it then.
     there = cluster.there(cluster.hosts)
     ensemble.chosen(cluster, "add", host, there)
-    racks = {at.broker_id: at.rack for at in there.values()}
-
-    def plan(partitions: list[Copies]) -> list[Move]:
-        if why := too_few(partitions, len(racks)):
-            raise Stopped(f"refused: {why}")
-        return spread(partitions, racks)
-
-    movement = Movement(cluster, console, plan, rate_of("add", rate))
+    movement = Movement(cluster, console, planner(spread, there.values()), rate_of("add", rate))
     with ending("add", host):
         seen = movement.look()
         bare = cluster.hosts[host].broker_id not in seen.registry.brokers
@@ -38,7 +30,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
         show(console, moves, movement.name, movement.rate)
         if dry:
             return 0
-        if (bare or moves) and not (yes or cluster.is_lab or tasks.agreed("add", "Go on?")):
+        if (bare or moves) and not tasks.may(cluster, yes, "add", "Go on?"):
             return 1
         if bare:
             deploy(cluster)  # the others get files with it in them, and restart nothing

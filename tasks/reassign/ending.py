@@ -8,8 +8,8 @@ from contextlib import contextmanager
 import connect
 from cluster.sizes import parse_size
 from tasks.lock import Held
-from tasks.reassign.movement import Stopped
 from tasks.roll.dynamic import Declined
+from tasks.roll.step import Stopped
 
 
 @contextmanager

@@ -16,13 +16,13 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
 import connect
+import tasks
 from asking import ask
-from cluster.health.finding import Finding
 from cluster.model import Cluster, Host
 from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import snapshot
 from cluster.reassignment.spread import Copies, Move, in_turn
-from cluster.reassignment.steps import copied, step, too_full
+from cluster.reassignment.steps import copied, step, too_few, too_full
 from cluster.roll import gates
 from cluster.sizes import show_size
 from cluster.words import places
@@ -32,6 +32,7 @@ from standfast.supervision import turns
 from tasks.lock import Lock
 from tasks.reassign.throttle import lift, throttled
 from tasks.roll.dynamic import elect_preferred
+from tasks.roll.step import Stopped
 
 EVERY = 1.0  # seconds between two looks
 GATE = 60.0  # seconds for the cluster to be whole before a step
@@ -40,12 +41,20 @@ STILL = 300.0  # seconds without a byte or a partition more, after which a step 
 Plan = Callable[[list[Copies]], list[Move]]
 
 
-class Stopped(Exception):
-    """It cannot go on: one sentence, and what was found."""
+def planner(
+    how: Callable[[list[Copies], dict[int, str]], list[Move]], hosts: Iterable[Host]
+) -> Plan:
+    """The plan that places all copies on these hosts, by `spread` or by `drain`. It raises Stopped
+    where a topic keeps more copies than there are hosts.
+    """
+    racks = {host.broker_id: host.rack for host in hosts}
 
-    def __init__(self, why: str, findings: Iterable[Finding] = ()) -> None:
-        super().__init__(why)
-        self.findings = list(findings)
+    def plan(partitions: list[Copies]) -> list[Move]:
+        if why := too_few(partitions, len(racks)):
+            raise Stopped(f"refused: {why}")
+        return how(partitions, racks)
+
+    return plan
 
 
 class Movement:
@@ -106,15 +115,9 @@ class Movement:
 
     def disks(self, brokers: Collection[int]) -> dict[int, Disk]:
         """What lies on the disks of these brokers."""
-        port = self.cluster.ports.kafka
-        hosts = {n: h for n, h in self.cluster.hosts.items() if h.broker_id in brokers}
-        found = connect.each(hosts, lambda n: reassignments.disk(f"{hosts[n].address}:{port}"))
-        disks = {}
-        for name, disk in found.items():
-            if isinstance(disk, OSError):
-                raise disk
-            disks[hosts[name].broker_id] = disk
-        return disks
+        ids = {n: h.broker_id for n, h in self.cluster.hosts.items() if h.broker_id in brokers}
+        found = connect.each(ids, lambda name: reassignments.disk(self.cluster.brokers[name]))
+        return {ids[name]: disk for name, disk in tasks.all_of(found).items()}
 
     def name(self, broker: int) -> str:
         """The host of a broker's id."""

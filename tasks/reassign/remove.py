@@ -10,13 +10,12 @@ import connect
 import tasks
 from cluster.files.layout import DATA, FIREWALL, PROGRAMS, ROLLS, SETS, STATE
 from cluster.model import Cluster
-from cluster.reassignment.spread import Copies, Move, drain
-from cluster.reassignment.steps import too_few
+from cluster.reassignment.spread import drain
 from cluster.roll.commands import sh
 from cluster.voters.commands import stop_for_good
 from tasks.lock import Lock
 from tasks.reassign.ending import ending, rate_of
-from tasks.reassign.movement import Movement, Stopped
+from tasks.reassign.movement import Movement, planner
 from tasks.reassign.screen import show
 from tasks.recovery import ensemble
 
@@ -39,13 +38,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     if leaving.zookeeper_id:
         connect.die(f"remove: refused: {host} has a vote in ZooKeeper's ensemble\nnext: another "
                     "machine votes in its place: docs/machines.md, fab move-voter")  # fmt: skip
-    racks = {at.broker_id: at.rack for name, at in cluster.hosts.items() if name != host}
-
-    def plan(partitions: list[Copies]) -> list[Move]:
-        if why := too_few(partitions, len(racks)):
-            raise Stopped(f"refused: {why}")
-        return drain(partitions, racks)
-
+    plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
     with ending("remove", host):
         seen = movement.look()
@@ -56,7 +49,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
         if dry:
             return 0
         question = f"Drain {host}, stop it{' and delete what is on it' if clean else ''}?"
-        if not (yes or cluster.is_lab or tasks.agreed("remove", question)):
+        if not tasks.may(cluster, yes, "remove", question):
             return 1
         with Lock(cluster, cluster.nodes, "a removal") as lock:
             movement.run(lock)

@@ -3,7 +3,7 @@
     with throttled(cluster, {"trades": {0: ([1, 2, 3], [4])}}, rate=RATE):
         ...                                      # partition 0 is copied to broker 4
 
-Whoever was killed left his limits behind. So `lift()` takes away what is seen, whoever set it;
+Whoever was killed left limits behind. So `lift()` takes away what is seen, whoever set it;
 each task that copies calls it at its start and at its end.
 """
 
@@ -56,9 +56,8 @@ def lift(cluster: Cluster) -> list[str]:
 def _lift(cluster: Cluster) -> list[str]:
     hosts, topics = cluster.there(cluster.hosts), snapshot.topics(ask.topics(cluster))
     brokers = {n: snapshot.overrides(ask.overrides(cluster, h.broker_id)) for n, h in hosts.items()}
-    why = (
-        [f"topics: {topics.complaint or topics.unset}"] if topics.complaint or topics.unset else []
-    )
+    unread = topics.complaint or topics.unset
+    why = [f"topics: {unread}"] if unread else []
     why += [f"{name}: {of.complaint}" for name, of in brokers.items() if of.complaint]
     gone = [
         (partial(alter_topic, cluster, t), names) for t, names in limited_topics(topics).items()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterable
+from typing import Any
 
 from rich.console import Console
 from rich.text import Text
@@ -16,7 +17,6 @@ from rich.text import Text
 import connect
 import tasks
 from cluster.model import Cluster
-from cluster.observed.snapshot import NONSENSE
 from cluster.recovery.partitions import (
     Copy,
     Election,
@@ -163,16 +163,13 @@ def _copies(
     """By host its copies, and why the others could not be asked."""
     line = shlex.join(["standfast", "copies", *names])
 
-    def ask(host: str) -> dict[str, Copy]:
-        answer = connect.run(cluster, host, tool(line), READ)
-        try:
-            return {name: Copy(**copy) for name, copy in json.loads(answer).items()}
-        except (ValueError, TypeError, AttributeError) as error:
-            raise OSError(f"{host}: {NONSENSE} ({error})") from error
+    def read(answer: dict[str, Any]) -> dict[str, Copy]:
+        return {name: Copy(**copy) for name, copy in answer.items()}
 
-    answers = connect.each(cluster.hosts, ask)
-    found = {h: a for h, a in answers.items() if not isinstance(a, OSError)}
-    return found, {h: str(a) for h, a in answers.items() if isinstance(a, OSError)}
+    def ask(host: str) -> dict[str, Copy]:
+        return tasks.read_from(cluster, host, tool(line), read, READ)
+
+    return tasks.split(connect.each(cluster.hosts, ask))
 
 
 def _read(cluster: Cluster) -> dict[str, dict[tuple[str, int], int]]:

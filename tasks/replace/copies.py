@@ -7,6 +7,7 @@ import time
 from rich.console import Console
 
 import connect
+import tasks
 from asking import ask
 from cluster.model import Cluster, Host
 from cluster.observed.snapshot import topics
@@ -50,9 +51,5 @@ def _look(cluster: Cluster, host: Host) -> Progress | None:
     disks = connect.each(cluster.hosts, lambda name: reassignments.disk(cluster.brokers[name]))
     if seen.complaint:
         return None
-    sizes = {
-        cluster.hosts[name].broker_id: of.copies
-        for name, of in disks.items()
-        if not isinstance(of, OSError)
-    }
+    sizes = {cluster.hosts[name].broker_id: of.copies for name, of in tasks.split(disks)[0].items()}
     return progress(seen, sizes, host.broker_id)

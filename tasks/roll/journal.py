@@ -18,6 +18,7 @@ import connect
 from cluster.model import Cluster
 from cluster.roll import commands
 from cluster.roll.due import Due
+from tasks import run_on
 from tasks.lock import me
 
 
@@ -47,7 +48,7 @@ class Journal:
         _append(self._path, entry)
         command = commands.note(entry, sentence)
         hosts = [step.host] if step else self._cluster.present
-        connect.each(hosts, lambda name: connect.run(self._cluster, name, command, seconds=10))
+        run_on(self._cluster, hosts, command, seconds=10)
 
 
 def durations(cluster: str) -> dict[str, float]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Iterable
 from pathlib import Path
@@ -19,7 +18,7 @@ from cluster.roll import gates
 from cluster.roll.stale import stale
 from cluster.sizes import show_size
 from cluster.words import listed
-from tasks import agreed, console, rendered
+from tasks import agreed, console, read_from, rendered, split
 from tasks.lock import Held, Lock
 
 LEFT = Path(__file__).with_name("left.py")
@@ -61,17 +60,9 @@ def old(cluster: Cluster, names: Iterable[str]) -> dict[str, str]:
     machine why not.
     """
 
-    def one(name: str) -> list[str]:
-        line = shlex.join(["python3", "-c", LEFT.read_text()])
-        try:
-            return stale(json.loads(connect.run(cluster, name, line)))
-        except (ValueError, KeyError, TypeError) as error:
-            raise OSError(f"{name}: an answer that makes no sense ({error})") from None
-
-    found = connect.each(names, one)
-    wrong = {name: str(of) for name, of in found.items() if isinstance(of, OSError)}
-    there = {n: of for n, of in found.items() if not isinstance(of, OSError) and of}
-    return wrong | _remove(cluster, there)
+    line = shlex.join(["python3", "-c", LEFT.read_text()])
+    found, wrong = split(connect.each(names, lambda name: read_from(cluster, name, line, stale)))
+    return wrong | _remove(cluster, {name: paths for name, paths in found.items() if paths})
 
 
 def _remove(cluster: Cluster, paths: dict[str, list[str]]) -> dict[str, str]:
@@ -80,10 +71,10 @@ def _remove(cluster: Cluster, paths: dict[str, list[str]]) -> dict[str, str]:
     def one(name: str) -> str:
         return connect.run(cluster, name, shlex.join(["rm", "-rf", *paths[name]]), 300)
 
-    done = connect.each(paths, one)
-    for name in (name for name, of in done.items() if not isinstance(of, OSError)):
+    done, wrong = split(connect.each(paths, one))
+    for name in done:
         print(f"{name}: removed {', '.join(paths[name])}")
-    return {name: str(of) for name, of in done.items() if isinstance(of, OSError)}
+    return wrong
 
 
 def _agreed(there: dict[str, dict[str, int]], yes: bool) -> bool:

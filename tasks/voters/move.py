@@ -54,7 +54,7 @@ def main(dry: bool, yes: bool) -> int:
         show(console, everybody, running, ahead)
         if dry:
             return 0
-        if not (yes or cluster.is_lab or tasks.agreed("move-voter", "Go on?")):
+        if not tasks.may(cluster, yes, "move-voter", "Go on?"):
             return 1
         with Lock(everybody, everybody.nodes, "a move of voters") as lock:
             return Move(cluster, console, everybody, names, lock).run()
