@@ -20,6 +20,7 @@ from cluster.recovery.under_way import latest
 from cluster.words import listed
 
 NAMED = 6  # changes that are named
+NEVER_HAD = "holds changes that the last stand never had"
 
 
 @dataclass(frozen=True)
@@ -215,8 +216,8 @@ def rejoin(
             return Refused(why, "docs/two-in-the-morning.md, 5: an ensemble of its own")
         newer = mine.epoch > record.epoch
         if (newer or mine.changes) and not theirs and not discard:
-            what = f"was in a later quorum (epoch {mine.epoch}, the last stand's began after "
-            what += f"{record.epoch})" if newer else "holds changes that the last stand never had"
+            later = f"epoch {mine.epoch}, the last stand's began after {record.epoch}"
+            what = f"was in a later quorum ({later})" if newer else NEVER_HAD
             more = f": {'; '.join(mine.changes[:NAMED])}" if mine.changes else ""
             why = (
                 f"{host} {what}{more}. What was acknowledged on the strength of that would be lost"

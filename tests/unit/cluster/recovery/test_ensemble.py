@@ -379,7 +379,7 @@ def test_what_the_last_stand_never_had_is_not_thrown_away_unasked(
 ) -> None:
     seen = inside(2, kafka1=mine, witness1=mine)
     next_step = "copy /var/lib/kafka of kafka1; then fab rejoin kafka1 --discard"
-    assert refused(rejoin(cluster, "kafka1", seen), says, LOSES).next == next_step
+    assert refused(rejoin(cluster, "kafka1", seen), f"kafka1 {says}", LOSES).next == next_step
     witness = refused(rejoin(cluster, "witness1", seen), says, LOSES)
     assert witness.next == "fab rejoin witness1 --discard", "it has no broker"
 
