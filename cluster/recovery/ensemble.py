@@ -8,7 +8,7 @@ empty, one at a time.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -158,82 +158,101 @@ def last_stand(
 def rejoin(
     cluster: Cluster, host: str, seen: Mapping[str, Sight], discard: bool = False
 ) -> Widen | Refused:
-    """Whether `host` may come back into a narrowed ensemble; the others were asked for the checksum
-    of its last transaction. `discard`: what it holds that the ensemble never had may go.
+    """Decide whether `host` may come back into a narrowed ensemble, and how.
+
+    `seen` must hold each voter's checksum of the last transaction of `host`. With `discard` the
+    operator gives up what `host` holds and the ensemble never had.
     """
-    record = record_of(seen)
-    mine = seen[host]
-    numbers = {v.zookeeper_id: name for name, v in cluster.voters.items()}
+    record, mine = record_of(seen), seen[host]
     if record is None:
-        silent = [name for name, s in seen.items() if s.complaint]
-        if silent:
+        if silent := [name for name, s in seen.items() if s.complaint]:
             why = f"no last stand is known, and {listed(silent)} could not be asked"
             return Refused(why, "fab status")
         return Refused("no last stand is under way: nobody has to come back", "fab status")
-    # Those that a command was interrupted at have the wider record, and do not serve with it yet.
-    inside = tuple(numbers[n] for n in record.voters if n in numbers and numbers[n] != host)
-    if mine.complaint:
-        return Refused(f"{host} cannot be looked at: {mine.complaint}", f"switch {host} on")
-    away = [name for name in inside if seen[name].complaint]
-    if away:
-        why = f"{listed(away)} cannot be looked at: what was written since lies there"
-        return Refused(why, f"switch {listed(away)} on")
-    of = record.voters
-    everybody = tuple(sorted(numbers))
+    # After an interrupted command a machine has the wider record, and does not serve with it yet.
+    inside = tuple(name for name in _names(cluster, record.voters) if name != host)
+    if refused := _out_of_reach(host, inside, seen):
+        return refused
+    number, of = cluster.voters[host].zookeeper_id, frozenset(record.voters)
+    everybody = tuple(voter.zookeeper_id for voter in cluster.voters.values())
     if all(s.members == frozenset(everybody) for s in seen.values()):
-        # A record that was left over: the ensemble is the inventory's.
+        # The record was left over: the ensemble is the inventory's.
         left = replace(record, voters=everybody)
         return Widen(host, tuple(n for n in seen if n != host), left, wipes=False, ends=True)
-    settled = all(seen[name].members == frozenset(of) for name in inside)
-    if cluster.voters[host].zookeeper_id in of and settled and mine.members == frozenset(of):
-        return Widen(host, inside, record, wipes=False, ends=len(of) == len(cluster.voters))
+    settled = all(seen[name].members == of for name in inside)
+    ends = len(of | {number}) == len(cluster.voters)
+    if number in of and settled and mine.members == of:
+        return Widen(host, inside, record, wipes=False, ends=ends)
     begun = (
         mine.record is not None
         and mine.record.since == record.since  # an earlier last stand's says nothing of this one
-        and cluster.voters[host].zookeeper_id in mine.record.voters
+        and number in mine.record.voters
     )
     if not begun and not any(seen[name].mode for name in inside):
-        why = f"ZooKeeper does not serve on {listed(list(inside))}"
-        return Refused(why, f"journalctl -u zookeeper.service on {listed(list(inside))}")
-    if cluster.voters[host].zookeeper_id not in of and not settled:
-        late = [
-            n
-            for n in inside
-            if any(cluster.voters[n].zookeeper_id not in s.members for s in _serve(seen))
-        ]
-        which = next((n for n in late if seen[n].record), inside[-1])
-        return Refused(f"the return of {which} was interrupted", f"fab rejoin {which}")
-    if not begun:
-        # It may follow the narrowed ensemble unasked: then these have its last transaction too.
-        shared = mine.at is not None and any(seen[name].at == mine.at for name in inside)
-        theirs = shared or mine.logged < 0
-        if mine.mode and cluster.voters[host].zookeeper_id in mine.members and not theirs:
-            who = listed([numbers[n] for n in sorted(mine.members) if n in numbers])
-            why = (
-                f"{host} serves in an ensemble of its own ({who}): two clusters take writes. Stop "
-                f"the applications, and keep the disks of all: what {who} took is on theirs"
-            )
-            return Refused(why, "docs/two-in-the-morning.md, 5: an ensemble of its own")
-        newer = mine.epoch > record.epoch
-        if (newer or mine.changes) and not theirs and not discard:
-            later = f"epoch {mine.epoch}, the last stand's began after {record.epoch}"
-            what = f"was in a later quorum ({later})" if newer else NEVER_HAD
-            more = f": {'; '.join(mine.changes[:NAMED])}" if mine.changes else ""
-            why = (
-                f"{host} {what}{more}. What was acknowledged on the strength of that would be lost"
-            )
-            copy = f"copy {KAFKA} of {host}; then " if host in cluster.hosts else ""
-            after = f"{copy}fab rejoin {host} --discard"
-            return Refused(why, after)
-    size = len({*of, cluster.voters[host].zookeeper_id})
-    ends = size == len(cluster.voters)
-    return Widen(
-        host, inside, record, wipes=not (begun and mine.holds), ends=ends, lost=mine.changes
-    )
+        why = f"ZooKeeper does not serve on {listed(inside)}"
+        return Refused(why, f"journalctl -u zookeeper.service on {listed(inside)}")
+    if number not in of and not settled:
+        return _interrupted(cluster, inside, seen)
+    if not begun and (refused := _diverged(cluster, host, inside, record, seen, discard)):
+        return refused
+    wipes = not (begun and mine.holds)
+    return Widen(host, inside, record, wipes=wipes, ends=ends, lost=mine.changes)
 
 
-def _serve(seen: Mapping[str, Sight]) -> list[Sight]:
-    return [s for s in seen.values() if s.mode]
+def _names(cluster: Cluster, numbers: Iterable[int]) -> list[str]:
+    """The machines of those voters that the inventory knows, in the order of `numbers`."""
+    names = {voter.zookeeper_id: name for name, voter in cluster.voters.items()}
+    return [names[number] for number in numbers if number in names]
+
+
+def _out_of_reach(host: str, inside: Sequence[str], seen: Mapping[str, Sight]) -> Refused | None:
+    """Refuse where `host`, or a machine of the narrowed ensemble, could not be looked at."""
+    if why := seen[host].complaint:
+        return Refused(f"{host} cannot be looked at: {why}", f"switch {host} on")
+    if away := [name for name in inside if seen[name].complaint]:
+        why = f"{listed(away)} cannot be looked at: what was written since lies there"
+        return Refused(why, f"switch {listed(away)} on")
+    return None
+
+
+def _interrupted(cluster: Cluster, inside: Sequence[str], seen: Mapping[str, Sight]) -> Refused:
+    """Name the machine whose return has to be brought to its end first."""
+    serving = [s.members for s in seen.values() if s.mode]
+    late = [n for n in inside if any(cluster.voters[n].zookeeper_id not in of for of in serving)]
+    which = next((n for n in late if seen[n].record), inside[-1])
+    return Refused(f"the return of {which} was interrupted", f"fab rejoin {which}")
+
+
+def _diverged(
+    cluster: Cluster,
+    host: str,
+    inside: Sequence[str],
+    record: Narrowed,
+    seen: Mapping[str, Sight],
+    discard: bool,
+) -> Refused | None:
+    """Refuse where `host` holds transactions that the narrowed ensemble never had."""
+    mine = seen[host]
+    # It may follow the narrowed ensemble unasked: then these have its last transaction too.
+    shared = mine.at is not None and any(seen[name].at == mine.at for name in inside)
+    if shared or mine.logged < 0:
+        return None
+    if mine.mode and cluster.voters[host].zookeeper_id in mine.members:
+        who = listed(_names(cluster, sorted(mine.members)))
+        why = (
+            f"{host} serves in an ensemble of its own ({who}): two clusters take writes. Stop "
+            f"the applications, and keep the disks of all: what {who} took is on theirs"
+        )
+        return Refused(why, "docs/two-in-the-morning.md, 5: an ensemble of its own")
+    newer = mine.epoch > record.epoch
+    if discard or not (newer or mine.changes):
+        return None
+    later = f"epoch {mine.epoch}, the last stand's began after {record.epoch}"
+    what = f"was in a later quorum ({later})" if newer else NEVER_HAD
+    more = f": {'; '.join(mine.changes[:NAMED])}" if mine.changes else ""
+    why = f"{host} {what}{more}. What was acknowledged on the strength of that would be lost"
+    copy = f"copy {KAFKA} of {host}; then " if host in cluster.hosts else ""
+    return Refused(why, f"{copy}fab rejoin {host} --discard")
 
 
 def following(cluster: Cluster, members: Sequence[int]) -> str:
