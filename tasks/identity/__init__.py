@@ -1,1 +1,1 @@
-"""`fab identity`: who may connect from elsewhere."""
+"""`fab identity`, `fab certs`, `fab renew` and `fab authority`."""

@@ -1,1 +1,1 @@
-"""`fab reboot`, `fab patch`, `fab prune`."""
+"""`fab reboot` and `fab patch`."""

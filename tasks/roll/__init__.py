@@ -1,1 +1,1 @@
-"""`fab roll`."""
+"""`fab roll` and `fab prune`."""
