@@ -1,7 +1,7 @@
 """What people write into an inventory: each value and file, read as what it means, or refused.
 
 The types below are those of cluster.model's entries. cluster.inventory.fit holds an entry against
-them; who makes an entry in the code is not checked.
+them. An entry that the code makes itself is not checked.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from typing_extensions import TypedDict
 
 from cluster.sizes import parse_heap, parse_size
 
-LEAST_BARE = 10**6  # a size in bytes, without a unit: who writes 20 means another
+LEAST_BARE = 10**6  # bytes; a smaller size without a unit is taken for a mistake
 MOST = 2**18  # bytes; an inventory of a thousand topics has 100 KB
 ANSWER = 120.0  # seconds for a command that prints a secret: it may ask the operator
 ROOT = Path(__file__).resolve().parents[1]

@@ -328,10 +328,10 @@ class Cluster:
     """Everything that an inventory says. `path` is absolute; `risks` maps a path in the inventory
     (`kafka.settings.log.flush.interval.messages`) to the reason why its risk was accepted.
 
-    Three are no inventory's. `without`: the machines that are down for days, as an operator says.
-    Nobody asks them anything, and no file depends on it. `leaving`: the addresses of voters that
-    `fab move-voter` is about to stop; the others' firewalls let them in until then. `securing`:
-    where `fab secure` stands; `ports.kafka` then is the port that Standfast's own clients use.
+    Three fields do not come from the inventory. `without` names the machines that an operator calls
+    down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
+    of voters that `fab move-voter` is about to stop: the others' firewalls still let them in.
+    `securing` is the stage of `fab secure`: `ports.kafka` is then the port of our own clients.
     """
 
     path: Path

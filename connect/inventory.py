@@ -38,8 +38,11 @@ def die(message: str, code: int = 1) -> NoReturn:
 
 @cache
 def cluster() -> Cluster:
-    """The cluster that INVENTORY names (default: the lab), without the machines that WITHOUT does.
-    Ends with every problem of the file, and exit 2.
+    """The cluster that INVENTORY names (default: the lab), without the machines that WITHOUT names.
+
+    It is for where a process begins, and for pyinfra's roles and pytest's checks, which nobody can
+    hand a cluster. Everything else takes the cluster as a parameter. Prints every problem of the
+    file, and exits with 2.
     """
     path = Path(os.environ.get("INVENTORY") or ROOT / "inventory" / "lab.yml")
     try:

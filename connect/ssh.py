@@ -200,8 +200,8 @@ def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Res
 
 
 def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
-    """Run `command` on the machine `name`, as root, over a connection of its own: which shows that
-    one can be made. Raises OSError with one sentence.
+    """Run `command` on the machine `name`, as root, over a new connection. That proves that the
+    firewall lets one in. Raises OSError with one sentence.
     """
     alone = ["-o", "ControlPath=none", "-o", f"ConnectTimeout={CONNECT_SECONDS}"]
     ssh = ["ssh", "-T", "-F", str(ssh_files(cluster).openssh), *alone, name, f"sudo -n {command}"]

@@ -78,7 +78,7 @@ def build(release: str, relock: bool) -> None:
 
 
 def java_archives(pins: Path, relock: bool = False) -> dict[str, Path]:
-    """The archives that the poms in `pins` ask for, by service. Raises
+    """Build the archives that the poms in `pins` ask for. Returns their paths by service. Raises
     BuildError, OSError.
     """
     cache = CACHE if pins == jars.HERE else CACHE / pins.name

@@ -6,8 +6,7 @@ from __future__ import annotations
 class BuildError(Exception):
     """Something a person has to act on.
 
-    `place` names what it is about (a file, a jar, a tool), `what` says what is wrong and what
-    to do.
+    `place` names the file, jar or tool; `what` says what is wrong, and what to do.
     """
 
     def __init__(self, place: str, what: str) -> None:

@@ -28,9 +28,9 @@ _asking: dict[tuple[str, type[FactBase]], threading.Lock] = defaultdict(threadin
 def once(of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
     """What a fact says of a host, asked once a deploy.
 
-    For what a dozen operations ask, and the other hosts' greenlets, that judge the cluster as a
-    whole. It stays true for them: an operation changes its own service alone, and nothing else does
-    while a deploy runs.
+    A dozen operations ask for the same facts, and so do the other hosts' greenlets, which judge the
+    whole cluster. The answer stays true for them: an operation changes only its own service, and
+    nobody else changes the host while a deploy runs.
     """
     key = (of.name, fact)
     with _asking[key]:

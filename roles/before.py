@@ -1,6 +1,6 @@
 """What comes before anything is changed on any host: the lock, what is refused, what is the roll's.
 
-These two are judged over the whole cluster, by the first of its hosts for all of them.
+The first host judges the last two for the whole cluster.
 """
 
 from __future__ import annotations
@@ -76,8 +76,8 @@ def look() -> None:
 
 
 def refuse() -> None:
-    """Stop before anything is changed where data, running servers or topics forbid it, a last
-    stand does, or what others left on a machine.
+    """Raise DeployError, before any host is changed, where something forbids the deploy: the data,
+    the running servers, the topics, a last stand, or what others left on a machine.
     """
     if not _is_first():
         read(host)  # each at itself, at the same time: the first waits for all of them

@@ -1,5 +1,4 @@
-"""Who changes the cluster does so alone: a lock on every machine, held by an open SSH session, gone
-with it.
+"""One command at a time changes the cluster: it holds a lock on every machine, in an SSH session.
 
 No service of the cluster holds it: a roll may be what cures them. The session is told every few
 seconds that its holder still lives; a machine that hears nothing gives the lock free by itself, so

@@ -95,11 +95,11 @@ def corrections(
     there: Mapping[str, str],
     *others: Mapping[str, str],
 ) -> dict[str, str | None]:
-    """What to change of a broker's dynamic settings, `there`, to run as the files `wanted` say.
+    """The changes to a broker's dynamic settings (`there`) that let it run as `wanted` says.
 
-    None takes one away: it says another thing than the files, or the same and would outlive them. A
-    setting that no file names, nor one of the `others` that were in use before, is somebody else's
-    (a throttle of a reassignment).
+    `started`, `wanted` and the `others` that were in use before are sets of files, by name. A value
+    of None takes a setting away: it contradicts the files, or would outlive them. A setting that
+    none of the files names is left alone: it is somebody else's, such as a reassignment's throttle.
     """
     needed = overrides(started, wanted)
     ours = {n for files in (started, wanted, *others) for n in properties(files.get(SERVER, ""))}
@@ -108,8 +108,8 @@ def corrections(
 
 
 def reachable(wanted: Mapping[str, str | None], there: Mapping[str, str]) -> bool:
-    """Whether a broker takes the changes from the dynamic settings that are `there`: a pool of
-    threads that was doubled already is not quartered at once.
+    """Whether a running broker takes these changes to its dynamic settings (`there`). It refuses,
+    for one, to shrink a pool of threads to a quarter in one step.
     """
     return all(
         value is None or name not in there or takes(name, there[name], value)

@@ -42,7 +42,7 @@ def leading(voters: Mapping[str, VoterSeen]) -> list[str]:
 def ensemble(
     cluster: Cluster, seen: Mapping[str, VoterSeen], but: str | None = None
 ) -> list[Finding]:
-    """One voter leads, all the others follow it, in sync; how the voter `but` is does not count.
+    """One voter leads, and all the others follow it in sync. The voter `but` may be ill.
     While voters change the leader may count one that goes, and not yet one that comes.
     """
     there = cluster.there(cluster.voters)
@@ -98,8 +98,8 @@ def _lines(cluster: Cluster, voters: Mapping[str, Voter]) -> set[str]:
 
 
 def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> list[Finding]:
-    """Exactly the inventory's brokers are registered, at their addresses; one is controller. How
-    the broker of `but` is does not count.
+    """Exactly the inventory's brokers are registered, at their addresses; one is controller. The
+    broker of `but` may be missing.
     """
     if seen.complaint:
         where = "make verify again once it serves"

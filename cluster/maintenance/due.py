@@ -25,8 +25,8 @@ def reboots(seen: Snapshot, needs: Mapping[str, Needs], since: float) -> list[Du
 
 
 def interrupted(seen: Snapshot) -> float | None:
-    """Since when (Unix seconds) a `fab reboot all` goes on that did not come to its end, by the
-    machines' journals.
+    """When (Unix seconds) an interrupted `fab reboot all` began, by the machines' journals. Returns
+    None where the last one ended, or was interrupted more than a day ago.
     """
     written = [entry for machine in seen.machines.values() for entry in machine.journal]
     last = max((e for e in written if e.get("since")), key=lambda e: e["at"], default=None)
@@ -36,8 +36,8 @@ def interrupted(seen: Snapshot) -> float | None:
 
 
 def patches(cluster: Cluster, seen: Snapshot, needs: Mapping[str, Needs]) -> list[Due]:
-    """Of each machine what comes next: its packages; then a reboot where that is needed, or else a
-    restart of each process that uses files which are no longer there.
+    """The next steps of each machine. Its packages come first. Then comes a reboot where one is
+    needed, or else a restart of each process that uses files which an upgrade replaced.
     """
     found = []
     for name, of in needs.items():

@@ -26,8 +26,8 @@ class Kafka:
 
 
 def files(seen: MachineSeen, service: str) -> Mapping[str, str]:
-    """The files that a service runs on, or would; none where it never served: that may be mended
-    by any change.
+    """The files that a service runs on, or would start with, by name. A service that was never
+    healthy has none, so that no change to it is refused.
     """
     here = seen.set_of(service)
     return texts(here, here.running or here.current) if here.good else {}

@@ -49,8 +49,10 @@ def asked(
     owners: Iterable[str] = (),
     disks: bool = True,
 ) -> dict[str, Any]:
-    """All of it, of a machine with a voter. `disks` walks the broker's data directory: not for what
-    is asked every second.
+    """The argument of asking/look.py for a machine with these sets, as a JSON object.
+
+    `archives` are folders that should be unpacked, `owners` folders whose owner is wanted. With
+    `disks` the look walks the broker's data directory, which is too slow for every second.
     """
     texts = [s.files[s.unit] for s in sets if s.unit]
     sysctl = next((s.files["sysctl.conf"] for s in sets if "sysctl.conf" in s.files), "")

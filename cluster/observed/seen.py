@@ -1,6 +1,6 @@
 """What was seen of a cluster: plain data, made by whoever asked, judged by cluster.health.
 
-Over 300 lines: it is one list of shapes, without logic.
+Over 300 lines: it is the one list of these shapes.
 """
 
 from __future__ import annotations
@@ -32,9 +32,10 @@ class VoterSeen:
 
 @dataclass(frozen=True)
 class LastStand:
-    """The only broker that lives takes writes alone, or did until not every partition has its
-    copies back: its id, since when (Unix seconds), and the topics whose settings are not yet what
-    they were. A guardian's record says so.
+    """A guardian's record of a last stand. It lasts until every partition has its copies back.
+
+    `broker` is the id of the broker that takes, or took, writes alone. `since` is in Unix seconds.
+    `topics` are those whose settings the guardian has not put back yet.
     """
 
     broker: int
@@ -44,9 +45,10 @@ class LastStand:
 
 @dataclass(frozen=True)
 class Narrowed:
-    """ZooKeeper's ensemble is narrowed to these `voters` (by number), since when (Unix seconds), by
-    whom; the last epoch and transaction of the data that it began with. As it lies on its machines
-    (standfast.ensemble.ensemble.Record).
+    """An operator's record of a narrowed ensemble (standfast.ensemble.ensemble.Record).
+
+    `voters` are the numbers of the voters that are left. `since` is in Unix seconds, and `by` names
+    the operator. `epoch` and `zxid` are the last of the data that the ensemble began with.
     """
 
     voters: tuple[int, ...]
@@ -107,10 +109,11 @@ class TopicSeen:
 
 @dataclass(frozen=True)
 class TopicsSeen:
-    """Every topic of the cluster, the internal ones included. `unset` is why their settings, which
-    are empty then, could not be read. `grants` is what applications may do: principal, kind, name
-    and operation. `quotas` is how much of each broker they get, by principal and what it is of;
-    `passwords` who can show one.
+    """Every topic of the cluster, the internal ones included.
+
+    `unset` says why the topics' settings could not be read; they are empty then. `grants` holds
+    (principal, kind, name, operation) for each right of an application. `quotas` maps (principal,
+    Kafka's name of the quota) to its limit. `passwords` names the users that have a password.
     """
 
     topics: Mapping[str, TopicSeen] = field(default_factory=dict)
@@ -123,10 +126,11 @@ class TopicsSeen:
 
 @dataclass(frozen=True)
 class GroupSeen:
-    """A consumer group's positions: the next offset to read, by topic and partition; a partition
-    that it never committed is missing. `waiting` is since when (Unix seconds) the oldest record
-    that it has not read yet waits, None where it read all. `held`: offsets where an open
-    transaction begins; nobody is given what is behind it.
+    """A consumer group's positions.
+
+    `committed` has the next offset to read by topic and partition, where the group committed one.
+    `waiting` is when (Unix seconds) its oldest unread record was stored; None where it read all.
+    `held` has the offsets at which open transactions begin; no consumer gets what lies behind them.
     """
 
     committed: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
@@ -158,8 +162,11 @@ class FileSeen:
 
 @dataclass(frozen=True)
 class SetSeen:
-    """A service's sets: what its links name, what its process started with and, settings that were
-    applied to it since included, runs with; the files, by set.
+    """The sets of one service on one machine, each named by its fingerprint.
+
+    `staged`, `current` and `good` are what its three links name. `started` is the set that its
+    process started with. `running` is that too, or the set that a roll applied to it since.
+    `files` maps a fingerprint to that set's files by name.
     """
 
     staged: str | None = None
@@ -248,9 +255,11 @@ class AlarmSeen:
 
 @dataclass(frozen=True)
 class FirewallSeen:
-    """The rules of our own table that are `loaded`, "" without any, and those that the file in use
-    means, "" where that could not be tried; whether they are loaded at boot. `beside`: the other
-    firewalls there.
+    """Our own table of nftables on a machine.
+
+    `loaded` are its rules, "" where there are none. `meant` are the rules of the file in use, ""
+    where they could not be tried. `enabled` says whether they are loaded at boot. `beside` names
+    the other firewalls there.
     """
 
     loaded: str = ""
@@ -271,45 +280,35 @@ class FirewallSeen:
 
 @dataclass(frozen=True)
 class MachineSeen:
-    """A machine with a voter, as one look over SSH showed it.
+    """A machine, as one look over SSH showed it (asking/look.py)."""
 
-    `container` is its kind, "" for none; `may_raise_limits` whether its init may
-    (CAP_SYS_RESOURCE), and `most_open_files` what it has otherwise; `java` the release of the
-    running servers' Java, by unit; `units` systemd's properties, by unit; `whole` the archives
-    unpacked to their end; `myid` the number under which its voter's data lie, "" without data;
-    `monotonic` its clock since the boot (seconds), in which systemd's
-    time stamps are; `journal` the latest entries of its journal of rolls, the oldest first;
-    `last_stand` what its guardian saw of one, `ensemble` what an operator's by hand left on it;
-    `alarms` one of each cause, of a day; `identities` the certificates in each identity's files;
-    `firewall` None where the inventory has none.
-    """
-
-    container: str
-    may_raise_limits: bool
-    most_open_files: int | None
-    release: str
+    container: str  # its kind; "" where it is none
+    may_raise_limits: bool  # whether its init has CAP_SYS_RESOURCE
+    most_open_files: int | None  # its init's own limit
+    release: str  # Debian's codename
     python: str
-    java: Mapping[str, str]
-    units: Mapping[str, Mapping[str, str]]
-    sets: Mapping[str, SetSeen]
-    links: Mapping[str, str | None]
-    processes: Mapping[str, ProcessSeen]
+    java: Mapping[str, str]  # the version that each running server has, by unit
+    units: Mapping[str, Mapping[str, str]]  # systemd's properties, by unit
+    sets: Mapping[str, SetSeen]  # by service
+    links: Mapping[str, str | None]  # where each path leads; None where it is no link
+    processes: Mapping[str, ProcessSeen]  # by unit
     folders: Mapping[str, FolderSeen]
     disks: Mapping[str, DiskSeen]
     listeners: tuple[Listener, ...]
-    whole: frozenset[str]
+    whole: frozenset[str]  # the archives that were unpacked to their end
     sysctl: Mapping[str, Sysctl]
     meta_properties: Mapping[str, str]
     synchronised: bool
     can_synchronise: bool
-    myid: str = ""
-    monotonic: float = 0.0
-    journal: tuple[Mapping[str, Any], ...] = ()
-    last_stand: LastStand | None = None
-    ensemble: Narrowed | None = None
-    alarms: tuple[AlarmSeen, ...] = ()
+    myid: str = ""  # the number in its voter's data; "" without data
+    monotonic: float = 0.0  # seconds since its boot: the clock of systemd's time stamps
+    journal: tuple[Mapping[str, Any], ...] = ()  # the latest entries of rolls, the oldest first
+    last_stand: LastStand | None = None  # what its guardian saw
+    ensemble: Narrowed | None = None  # what `fab last-stand` left on it
+    alarms: tuple[AlarmSeen, ...] = ()  # the last line of each cause, for a day
+    # The certificates of each identity, by the file's name.
     identities: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    firewall: FirewallSeen | None = None
+    firewall: FirewallSeen | None = None  # None where the inventory has none
 
     def set_of(self, service: str) -> SetSeen:
         """The sets of a service; an empty SetSeen where the machine has none."""

@@ -18,7 +18,7 @@ T = TypeVar("T", bound=Told)
 
 
 def folded(rows: Iterable[T]) -> list[T]:
-    """Rows that differ in nothing but their hosts become one, with the hosts of all, in order."""
+    """Merge the rows that differ only in their hosts into one, with all these hosts in order."""
     hosts: dict[T, list[str]] = {}
     for row in rows:
         hosts.setdefault(replace(row, hosts=()), []).extend(row.hosts)

@@ -53,9 +53,10 @@ def refusals(
     moving: bool = False,
     securing: bool = False,
 ) -> list[Refusal]:
-    """What is refused of what the rendered `sets` would change on the machines that were seen, and
-    of the `topics`' differences (as `standfast topics --check` prints them). `moving`: it is a step
-    of `fab move-voter`; `securing`: one of `fab secure`.
+    """The changes that a deploy of the rendered `sets` must not make on the machines `seen`.
+
+    `topics` are the topics' differences, as `standfast topics --check` prints them. `moving` says
+    that the deploy is a step of `fab move-voter`, `securing` that it is one of `fab secure`.
     """
     differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}
     owners = {(key, old): name for name, of in differ.items() for key, (old, _) in of.items()}
@@ -196,9 +197,11 @@ def _members(settings: Mapping[str, str]) -> dict[str, str]:
 
 
 def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> list[Refusal]:
-    """More voters than `most` added or taken away. cluster/voters/steps.py says why one at a time
-    is safe. Of two it is not: of 1 2 3 two are a majority, of 1 2 3 4 5 three; 1 2 and 3 4 5 share
-    none, and each of them could elect a leader of its own.
+    """Refuse to add or take away more voters than `most`.
+
+    cluster/voters/steps.py says why one at a time is safe. Two at a time are not: 1 2 are a
+    majority of 1 2 3, and 3 4 5 are one of 1 2 3 4 5. They share no voter, so each could elect a
+    leader of its own.
     """
     found = []
     about = fixed()["voters"]

@@ -1,9 +1,8 @@
-"""Whom a last stand leaves ZooKeeper's ensemble to, and who may come back into it. Pure.
+"""Which voters form ZooKeeper's ensemble in a last stand, and who may come back into it. Pure.
 
-Where most voters are gone for good, or for too long, nobody elects a leader. The voters that are
-left can be made an ensemble of their own, which begins an epoch of its own. What forks the data is
-a second ensemble out of those that were left out: so all of these must be off, and each comes back
-empty, one at a time.
+Where most voters are gone, nobody elects a leader. The voters that are left can be made an ensemble
+of their own, with a new epoch. The voters that were left out could form a second ensemble, and that
+would fork the data. So all of them must be off, and each comes back empty, one at a time.
 """
 
 from __future__ import annotations
@@ -25,27 +24,21 @@ NEVER_HAD = "holds changes that the last stand never had"
 
 @dataclass(frozen=True)
 class Sight:
-    """A voter's machine, seen now. Where it could be looked at (`complaint` is ""): its record, the
-    `mode` and `members` it serves with, whether it `holds` data, why they are at `fault`, their
-    last `epoch` and `zxid`, the last transaction that was `logged` (-1: none), the checksum of the
-    one that was asked for (`at`), the `changes` they hold after the narrowed ensemble's beginning;
-    which of the other voters answer it (`hears`, by name). `answers`: the ports at which it answers
-    this controller, with a refusal too.
-    """
+    """What `standfast ensemble look` shows of a voter's machine."""
 
-    complaint: str = ""
+    complaint: str = ""  # why it could not be looked at; then only `answers` is known
     record: Narrowed | None = None
-    mode: str = ""
-    members: frozenset[int] = frozenset()
-    holds: bool = False
-    fault: str = ""
-    epoch: int = -1
-    zxid: int = -1
-    logged: int = -1
-    at: int | None = None
-    changes: tuple[str, ...] = ()
-    hears: frozenset[str] = frozenset()
-    answers: frozenset[int] = frozenset()
+    mode: str = ""  # how it serves; "" where it does not
+    members: frozenset[int] = frozenset()  # the voters that it serves with
+    holds: bool = False  # whether it has data
+    fault: str = ""  # what is damaged in them
+    epoch: int = -1  # the last epoch of its data
+    zxid: int = -1  # their last transaction
+    logged: int = -1  # the last transaction in its log; -1 for none
+    at: int | None = None  # the checksum of the transaction that was asked for
+    changes: tuple[str, ...] = ()  # what it holds from after the narrowed ensemble's beginning
+    hears: frozenset[str] = frozenset()  # the other voters that answer it, by name
+    answers: frozenset[int] = frozenset()  # its ports that answer this controller, or refuse it
 
 
 @dataclass(frozen=True)
@@ -117,8 +110,10 @@ def elsewhere(record: Narrowed, seen: Mapping[str, Sight]) -> Refused | None:
 def last_stand(
     cluster: Cluster, host: str, seen: Mapping[str, Sight], fenced: bool = False
 ) -> Narrow | Refused:
-    """Whether the voters that are left may become an ensemble of their own; `host` is the one that
-    the operator counts on. `fenced`: the fence commands were run: now none of the others may live.
+    """Decide whether the voters that are left may become an ensemble of their own.
+
+    `host` is the one that the operator counts on. `fenced` says that the fence commands have run:
+    from then on no other machine may answer.
     """
     left = [name for name, s in seen.items() if not s.complaint]
     dead = [name for name in seen if name not in left]

@@ -14,10 +14,12 @@ from cluster.words import listed
 
 @dataclass(frozen=True)
 class Copy:
-    """A copy on a host that was asked: the epoch of its last batch, the offset after it, the high
-    watermark that it noted, and what is damaged ("": nothing). Of a damaged one `epoch` and `end`
-    are those of its whole part. `noted` is the last epoch that it knows of; it and `topic_id` are
-    told where all copies of a host are asked for.
+    """One host's copy of a partition.
+
+    `epoch` is the leader epoch of its last batch, and `end` the offset after that batch; in a
+    damaged copy both describe the whole part. `high` is its high watermark. `fault` says what is
+    damaged, "" for nothing. `noted` is the last epoch that it knows of. A host tells `noted` and
+    `topic_id` only where all its copies are asked for.
     """
 
     epoch: int = -1
@@ -84,8 +86,11 @@ def comes_back(one: Stranded, held: Collection[str]) -> bool:
 def election(
     found: Stranded, gone: Collection[str] = (), held: Collection[str] = ()
 ) -> Election | str:
-    """Who is to lead, or why nobody may yet: then something better is still to be had. `gone`: the
-    hosts of which an operator says that their disks are destroyed; `held`: those whose gate waits.
+    """Choose the copy that is to lead. Returns a sentence instead where a better copy may still be
+    had, or none can be used.
+
+    `gone` are the hosts whose disks the operator calls destroyed. `held` are those whose start gate
+    waits for this decision.
     """
     if ready := [host for host in found.isr if host in found.alive]:
         # An election that was interrupted: it was named as in sync, and nobody elected it since.

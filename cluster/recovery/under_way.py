@@ -14,7 +14,7 @@ from cluster.observed.seen import LastStand, MachineSeen, Narrowed, Snapshot
 
 
 def last_stand(seen: Snapshot) -> LastStand | None:
-    """What ZooKeeper says; where it was not, or could not be, asked, what the guardians saw."""
+    """The last stand that is going on: by ZooKeeper's word, or without that by the guardians'."""
     if not seen.registry.complaint:
         return seen.registry.last_stand
     return next((m.last_stand for m in seen.machines.values() if m.last_stand), None)
@@ -26,8 +26,8 @@ def narrowed(machines: Iterable[MachineSeen]) -> Narrowed | None:
 
 
 def latest(records: Iterable[Narrowed | None]) -> Narrowed | None:
-    """Of several machines' records the one that was written last: of a last stand the widest, where
-    a return is under way.
+    """The record that was written last. While a machine returns, the records of one last stand
+    differ: then the widest is the last.
     """
     there = [record for record in records if record]
     return max(there, key=lambda n: (n.since, len(n.voters)), default=None)

@@ -86,8 +86,8 @@ def unknown(
 
 
 def lives(cluster: Cluster, name: str, seen: Snapshot) -> str:
-    """What in the cluster speaks for it that a machine lives, or why nobody knows; "" where it is
-    dead for the others.
+    """A sentence with a sign that the machine lives, or with why nobody knows. Returns "" where it
+    is dead for the others.
     """
     voters = dict(seen.voters)
     own = voters.pop(name, None)
@@ -117,8 +117,8 @@ class Size:
 
 
 def smaller(new: Size, others: Iterable[Size]) -> str:
-    """That a machine is smaller than the smallest of the others, by more than a tenth; "" where it
-    is not.
+    """A warning where the new machine has fewer cores than each of the others, or a tenth less
+    memory; otherwise "".
     """
     there = list(others)
     least = Size(
@@ -138,8 +138,8 @@ def counted_on(seen: Snapshot, host: Host) -> Places:
 
 
 def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
-    """By topic and partition, who fills the host's copies. Its own broker is in none of them: where
-    it does not run yet, nobody can tell it a limit.
+    """The brokers that fill the host's copies, as {topic: {partition: (from, to)}}. `to` is always
+    empty: the host's broker may not run yet, and then nobody can give it a limit.
     """
     mine = host.broker_id
     found: dict[str, dict[int, tuple[list[int], list[int]]]] = {}

@@ -22,23 +22,22 @@ WHOLE = (MACHINE, PACKAGES)
 class Due:
     """One service's set to be made live on one host.
 
-    `kind`: "restart"; "apply": it takes the change while it runs; "confirm": it runs with it, and
-    was not seen healthy since; "reboot" and "install" are of whole machines (cluster.maintenance).
-    `why` are sentences; `settings` what to change of a broker's dynamic settings (None: take it
-    away; after a restart, which it would outlive); `fingerprint` the set to make live, `good` the
-    one to put back, `runs` the one that it has now. `down`: its process does not run.
+    `kind` is "restart"; "apply" where the process takes the change while it runs; "confirm" where
+    it runs with the set, and was not seen healthy since. "reboot" and "install" are steps of whole
+    machines (cluster.maintenance).
     """
 
     host: str
     service: str
     unit: str
     kind: Kind
-    fingerprint: str
-    good: str | None
-    why: tuple[str, ...] = ()
+    fingerprint: str  # the set to make live
+    good: str | None  # the set to put back
+    why: tuple[str, ...] = ()  # sentences
+    # A broker's dynamic settings to change. None takes one away, since it would outlive a restart.
     settings: Mapping[str, str | None] = field(default_factory=dict)
-    down: bool = False
-    runs: str | None = None
+    down: bool = False  # its process does not run
+    runs: str | None = None  # the set that it has now
 
     @property
     def name(self) -> str:
@@ -49,7 +48,7 @@ class Due:
 def due(
     cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Snapshot
 ) -> dict[tuple[str, str], Due]:
-    """Everything that is due, by host and service; of the rendered `sets`, those that are staged.
+    """Every step that is due, by host and service. Only what is staged on a host can be due.
 
     A machine that could not be asked is left out: `seen.unasked` names it.
     """

@@ -87,7 +87,7 @@ def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Findin
 
 def brokers(cluster: Cluster, seen: Snapshot, but: Host | None = None) -> list[Finding]:
     """All brokers of the inventory are registered, and none else; each answers and knows the
-    others. How the broker of `but` is does not count, and those down for days are.
+    others. The broker of `but` may be ill. Those that --without names must be down.
     """
     found = health.registered(cluster, seen.registry, but) + returned(cluster, seen.registry)
     for name, host in cluster.there(cluster.hosts).items():
@@ -151,9 +151,9 @@ def _quorum(seen: Snapshot) -> list[Finding]:
 
 
 def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
-    """What the host itself lacks, after its step; `began` is a look at when its process was new.
+    """What the host itself lacks after its step. `began` is a look from when its process was new.
 
-    A finding here, to the end, puts the last good set back.
+    Where a finding lasts until the time is up, the roll puts the last good set back.
     """
     found = asked(seen, step.host)
     if found:
@@ -170,8 +170,8 @@ def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[
 
 
 def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
-    """What the rest of the cluster lacks, after a step. A finding here, to the end, stops the roll;
-    the host itself is left as it is.
+    """What the rest of the cluster lacks after a step. Where a finding lasts until the time is up,
+    the roll stops, and leaves the host as it is.
     """
     if step.down or step.service in AIDES:
         return []  # what else is down comes next, or is not the roll's to cure

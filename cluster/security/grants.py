@@ -15,8 +15,8 @@ DENIED = "not all"
 @dataclass(frozen=True)
 class Grant:
     """`principal` may do `operation` ("read") with a topic, a group or a transactional_id (`kind`).
-    A `name` with … at its end is for all that begin so. "not all" is for nothing, and goes before
-    what else is allowed.
+    A `name` that ends in … stands for all names that begin so. The operation "not all" denies
+    everything, and overrules every other grant.
     """
 
     principal: str

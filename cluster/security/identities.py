@@ -55,8 +55,9 @@ def subject(cluster: str, common: str, authority: str = CLUSTER) -> str:
 def of_machine(cluster: Cluster, node: Node | Monitor) -> list[Identity]:
     """The identities that a machine holds.
 
-    Its root is the operator: who has that on a voter or a broker can change all that they hold
-    anyway. All brokers have one subject: a node of ZooKeeper's that one made another has to change.
+    Its root has the operator's identity: root on a voter or a broker can change all that these hold
+    anyway. All brokers share one subject, since each must change nodes in ZooKeeper that another
+    one made.
     """
     if isinstance(node, Monitor):
         return [replace(application(cluster, MONITORING), user="standfast-monitor")]
@@ -90,8 +91,8 @@ def applications(cluster: Cluster) -> list[str]:
 
 
 def application(cluster: Cluster, name: str) -> Identity:
-    """One of applications(). After one that was revoked comes one of another name: after feed
-    feed.2, since what Kafka denies it denies a name.
+    """The identity of one of applications(). Kafka denies a revoked name for ever, so its successor
+    gets another: after feed comes feed.2.
     """
     revoked = cluster.security.revoked if cluster.security else ()
     names = (name, *(f"{name}.{number}" for number in range(2, len(revoked) + 2)))

@@ -21,8 +21,8 @@ def set_limit(topic: Mapping[str, object], brokers: Mapping[str, object]) -> int
 def limit(cluster: Cluster, topic: str, behind: frozenset[str] = frozenset()) -> int:
     """The largest record, in bytes, that a topic takes.
 
-    A topic for dead letters takes whatever its collectors read, and their headers beside it, but
-    where the inventory sets its limit. `behind`: topics that lead here.
+    A topic for dead letters takes whatever its collectors read, and their headers beside it, unless
+    the inventory sets its limit. `behind` are the topics that the recursion has passed.
     """
     own = cluster.topics[topic].settings
     usual = set_limit(own, cluster.kafka.settings)

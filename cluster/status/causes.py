@@ -1,6 +1,6 @@
 """What costs a cluster its redundancy or its writes, and what to do: the most urgent first.
 
-Each thing is said once, by what explains the most of it. What could not be asked is among it.
+Each fault is told once, by the cause that explains most of it. What could not be asked is a cause.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def _switch_on(cluster: Cluster, seen: Snapshot, explain: Explain) -> str:
 
 
 def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Disks that are full soon, since a broker stops when its is; and those that are not there."""
+    """Disks that are missing, or full soon: a broker stops on a full disk."""
     found = []
     for name in cluster.hosts:
         machine = seen.machines.get(name)

@@ -61,21 +61,17 @@ class Disk:
 
 @dataclass(frozen=True)
 class HostView:
-    """A machine. `unasked` is why it could not be looked at over SSH, "" where it was; `zookeeper`
-    leader, follower, "" (serves nobody) or None (no answer, or no `voter`); what follows `broker`
-    is that of a machine that should have one: `leads` counts partitions, `in_sync` of `hosted`
-    replicas.
-    """
+    """A machine's column in `fab status`. The fields after `broker` are set for hosts alone."""
 
     address: str
-    unasked: str
-    zookeeper: str | None
+    unasked: str  # why it could not be looked at over SSH; "" where it was
+    zookeeper: str | None  # "leader", "follower", "" (serves nobody); None: no answer, or no voter
     voter: bool = True
     broker: bool = False
     registered: bool | None = None
     controller: bool | None = None
-    leads: int | None = None
-    in_sync: int | None = None
+    leads: int | None = None  # partitions
+    in_sync: int | None = None  # replicas, of those that are `hosted`
     hosted: int | None = None
     disk: Disk | None = None
     processes: Mapping[str, Process] = field(default_factory=dict)
@@ -83,18 +79,17 @@ class HostView:
 
 @dataclass(frozen=True)
 class Lag:
-    """How far a consumer group is behind: records, and seconds since the oldest of them was stored.
+    """How far a consumer group is behind.
 
-    `records` is None where that is unknown (without a complaint: a script that keeps its positions
-    elsewhere); `partitions` counts those whose end alone is; `dead_letters` what its processes that
-    run put aside since they were started.
+    `records` is None where that is unknown: `complaint` says why, or else the group is a script
+    that keeps its positions elsewhere.
     """
 
     records: int | None
-    seconds: float | None
-    partitions: int = 0
+    seconds: float | None  # since the oldest of these records was stored
+    partitions: int = 0  # how many are left out of `records`, since their end is unknown
     complaint: str = ""
-    dead_letters: int = 0
+    dead_letters: int = 0  # put aside by its running processes since their start
 
 
 @dataclass(frozen=True)

@@ -12,11 +12,12 @@ from cluster.words import Places, listed, places
 class Writes:
     """What can be written, and by whom.
 
-    `known`: somebody told of the partitions, `all` of them; `leaderless`, `silent` (their leader
-    does not answer) and `short` (of in-sync replicas) take no write now; `never` has fewer replicas
-    than a write needs, whoever lives; `lowered` are the topics whose min ISR is below what it
-    should be, `single` their partitions of which one copy lives; `live` the ids of the brokers that
-    take part, `alone` the only such host, "" where there are more.
+    `known` says whether a broker told of the partitions, and `all` counts them. Three kinds take no
+    write now: `leaderless`, `silent` (their leader does not answer) and `short` (too few replicas
+    are in sync). `never` are those with fewer replicas than a write needs, whoever lives.
+    `lowered` are the topics whose min ISR is below what it should be, and `single` their partitions
+    of which one copy lives. `live` has the ids of the brokers that take part. `alone` is the host
+    where there is only one, and otherwise "".
     """
 
     def __init__(self, cluster: Cluster, seen: Snapshot) -> None:
@@ -41,7 +42,7 @@ class Writes:
             self._look_at(topic, expected_min_isr(cluster, topic.name), topic.name in noted)
 
     def _look_at(self, topic: TopicSeen, expected: int | None, noted: bool) -> None:
-        least = expected or 1 if topic.min_isr is None else topic.min_isr
+        least = (expected or 1) if topic.min_isr is None else topic.min_isr
         lowered = least < (expected or 1) or (noted and least == 1)
         if lowered:
             self.lowered.append(topic.name)

@@ -3,7 +3,7 @@
 /etc/standfast/<service>/<fingerprint>/   the files, never changed once they lie there
                          staged           what the inventory asks for: moved by a deploy
                          current          what the service runs on: moved by its first start, then
-                         by a roll alone
+                                          by a roll alone
                          good             what it last was healthy with
 /run/standfast/<service>/fingerprint      what the running process started with
                          applied          what a roll made it run as since, without a restart

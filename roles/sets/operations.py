@@ -126,11 +126,13 @@ def bring_up(
 ) -> list[str]:
     """The commands that bring a service up; none where it runs.
 
-    `current` is moved only while the service was never healthy on it (`good` is not set): from then
-    on only a roll moves it, and what does not run though another set is staged is the roll's too:
-    it may be broken by the set that it has. `wait` is a command that returns when the service is
-    healthy, or fails with a sentence; `then` is run where the set's files took effect. A service
-    that is not `rolled` is restarted on each new set.
+    A deploy moves `current` only until the service was healthy once (`good` is set); after that
+    only a roll does. A service that is down while another set is staged is left to the roll too:
+    the set that it has may be what broke it. A service that is not `rolled` is restarted on each
+    new set.
+
+    `wait` is a command that returns when the service is healthy, or fails with a sentence. `then`
+    is a command that runs once the set's files are in place.
     """
     here, unit = seen.set_of(wanted.service) if seen else SetSeen(), wanted.unit or ""
     active, enabled = (seen.runs(unit), seen.is_enabled(unit)) if seen else (False, False)

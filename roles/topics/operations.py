@@ -15,9 +15,10 @@ from roles.topics.facts import differences
 
 @operation()
 def apply(tool: str, wanted: FileSet) -> Iterator[str]:
-    """Create missing topics, alter settings, add partitions, and give applications their rights;
-    what cannot be had so fails with a sentence. Of a password nobody sees whether Kafka has it: all
-    are set where the files are new.
+    """Create missing topics, alter settings, add partitions, and give applications their rights.
+
+    What cannot be changed so fails with a sentence. Nobody can see which password Kafka has, so all
+    passwords are set whenever the files are new.
     """
     seen = read(host)
     here = seen.sets.get(wanted.service) if seen else None
