@@ -16,6 +16,7 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from dist import stamp
 from dist.archive import sha256
 from dist.errors import BuildError
 
@@ -91,9 +92,7 @@ def write_lock(lock: Lock, path: Path = HERE / LOCK) -> None:
     for archive, jars in sorted(lock.items()):
         text += f"\n[{archive}]\n"
         text += "".join(f"{j.sha256}  {j.name}  {j.coordinates}\n" for _, j in sorted(jars.items()))
-    part = path.with_name(path.name + ".part")
-    part.write_text(text)
-    part.replace(path)
+    stamp.write(path, text)
 
 
 def version_of(pom: Path, artifact: str) -> str:

@@ -17,6 +17,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from zipfile import ZipFile
 
+from dist import stamp
 from dist.errors import BuildError
 
 HERE = Path(__file__).parent
@@ -175,9 +176,7 @@ def write(fresh: dict[str, Names], folder: Path = FOLDER) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     for title, names in fresh.items():
         lines = [f"  {json.dumps(n)}: {json.dumps(facts)}" for n, facts in sorted(names.items())]
-        part = folder / f"{title}.json.part"
-        part.write_text("{\n" + ",\n".join(lines) + "\n}\n")
-        part.replace(folder / f"{title}.json")
+        stamp.write(folder / f"{title}.json", "{\n" + ",\n".join(lines) + "\n}\n")
 
 
 def plausible(fresh: dict[str, Names]) -> None:

@@ -31,9 +31,14 @@ def is_fresh(out: Path, inputs: str) -> bool:
 
 def note(out: Path, inputs: str) -> None:
     """Note what `out` was made from; called last, so that a build cut short is done again."""
-    part = _stamp(out).with_suffix(".part")
-    part.write_text(json.dumps({"inputs": inputs, "sha256": sha256(out)}))
-    part.replace(_stamp(out))
+    write(_stamp(out), json.dumps({"inputs": inputs, "sha256": sha256(out)}))
+
+
+def write(path: Path, text: str) -> None:
+    """Write a file by a rename: a build that is cut short leaves the old one. Raises OSError."""
+    part = path.with_name(f"{path.name}.part")
+    part.write_text(text)
+    part.replace(path)
 
 
 def _stamp(out: Path) -> Path:
