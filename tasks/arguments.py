@@ -22,11 +22,10 @@ from invoke.parser import Parser
 import connect
 from cluster.problems import did_you_mean, shown
 
-SENTENCES = {  # of invoke's parser, and ours
-    r"No idea what '(.*)' is!": r"\1: no such task or option",
-    r"Flag <Argument: ([\w-]+).*": r"--\1 needs a value",
-    r"'(.*)' did not receive required positional arguments: '(.*)'": r"fab \1 needs a \2",
-}
+# The errors of invoke's parser, which has nothing but sentences for them.
+UNKNOWN = re.compile(r"No idea what '(.*)' is!")
+NO_VALUE = re.compile(r"Flag <Argument: ([\w-]+).*")
+NO_ARGUMENT = re.compile(r"'(.*)' did not receive required positional arguments: '(.*)'")
 
 
 def check(tasks: Collection) -> None:
@@ -68,10 +67,6 @@ def read(started: Fab, tasks: Collection) -> list[ParserContext] | str:
     return asked
 
 
-def _names(contexts: list[ParserContext]) -> list[str]:
-    return [name for context in contexts for name in (context.name, *context.flags)]
-
-
 def _number(option: str, kind: type[int] | type[float]) -> Callable[[str], float]:
     def read(text: str) -> float:
         try:
@@ -87,11 +82,12 @@ def _number(option: str, kind: type[int] | type[float]) -> Callable[[str], float
 
 
 def _sentence(error: str, contexts: list[ParserContext]) -> str:
-    for pattern, ours in SENTENCES.items():
-        if found := re.fullmatch(pattern, error):
-            hint = did_you_mean(found[1], _names(contexts)) if "no such" in ours else ""
-            if "needs a \\2" in ours:
-                (task,) = (context for context in contexts if context.name == found[1])
-                hint = f": {task.args[found[2]].help}"
-            return found.expand(ours) + hint
+    if found := UNKNOWN.fullmatch(error):
+        names = [name for context in contexts for name in (context.name, *context.flags)]
+        return f"{found[1]}: no such task or option{did_you_mean(found[1], names)}"
+    if found := NO_VALUE.fullmatch(error):
+        return f"--{found[1]} needs a value"
+    if found := NO_ARGUMENT.fullmatch(error):
+        (task,) = (context for context in contexts if context.name == found[1])
+        return f"fab {found[1]} needs a {found[2]}: {task.args[found[2]].help}"
     return error
