@@ -22,7 +22,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 import connect
-from cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS
+from cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS, STANDFAST
 from cluster.model import Cluster
 from cluster.monitoring.rules import SCRAPE, Alarm, alarms
 from cluster.reassignment.throttle import COPIES
@@ -37,7 +37,6 @@ from drills.wait import LONG, NotYet, wait_until
 from lab.machine import Lab
 from standfast.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
-from tasks.monitoring.gather import TOOL
 from tasks.roll.dynamic import alter_topic
 from tests.drills.conftest import loaded
 from tests.drills.own_topic import delete, fill, topic
@@ -270,7 +269,9 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     it.cut("kafka3")
     it.flows()
     drill.brings("feed-waits")
-    feed = f"{TOOL} feed --bootstrap {cluster.bootstrap} --topic alarms-one --generate 0 --rate 1"
+    feed = (
+        f"{STANDFAST} feed --bootstrap {cluster.bootstrap} --topic alarms-one --generate 0 --rate 1"
+    )
     run = f"systemd-run --collect -u drill-feed {feed} --drain 0 --metrics {METRICS}/feed.prom"
     drill.do("witness2", run, "systemctl stop drill-feed")
     monitor.shows(cluster, "down")  # alarms-one cannot be written
@@ -291,7 +292,7 @@ def _no_controller(drill: Drill) -> None:
     def as_broker(call: str) -> None:
         servers = drill.cluster.zookeeper_connect.split(",")
         code = f"from standfast.clients import *; z = zookeeper({servers}); z.start(); z.{call}"
-        python = f"env PYTHONPATH={TOOL.removesuffix('bin/standfast')}lib python3"
+        python = f"env PYTHONPATH={STANDFAST.removesuffix('bin/standfast')}lib python3"
         drill.it.run("kafka1", f"runuser -u kafka -- {python} -c {shlex.quote(code)}")
 
     drill.brings("controllers")

@@ -75,7 +75,7 @@ def listening(cluster: Cluster, seen: Mapping[str, Seen]) -> Iterator[dict[str, 
             machine = cluster.machines[name]
             places = preflight.places(cluster, machine)
             found[name] = {x.port for x in of.machine.listeners if x.port in places}
-            free = [p for p, service in places.items() if not preflight.ours(of.machine, service)]
+            free = [p for p, service in places.items() if not of.machine.set_of(service).installed]
             if not free:
                 continue
             asked = json.dumps([(machine.address, port) for port in free])

@@ -116,7 +116,7 @@ class Preflight:
         seen = {name: look for name, look in looks.items() if isinstance(look, Seen)}
         nodes = {name: look.machine for name, look in seen.items()}
         refused = occupied.refusals(self.cluster, self.sets, nodes)
-        running = any(preflight.ours(machine, "kafka") for machine in nodes.values())
+        running = any(machine.set_of("kafka").installed for machine in nodes.values())
         for name, look in seen.items():
             mine = tuple(refusal for refusal in refused if name in refusal.hosts)
             self.seen[name] = replace(look, refusals=mine, running=running)
@@ -141,7 +141,7 @@ class Preflight:
 
     def controller(self) -> None:
         """Where all runs already: would this controller deploy the same?"""
-        there = {n: s.machine for n, s in self.seen.items() if preflight.ours(s.machine, "base")}
+        there = {n: s.machine for n, s in self.seen.items() if s.machine.set_of("base").installed}
         label = "the files that this controller has"
         try:
             sets = tasks.render(self.cluster) if there else {}
@@ -193,7 +193,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         sys.stdout = None
     except OSError as error:  # a sink's password cannot be read
         connect.die(str(error), code=2)
-    there = [name for name, of in done.seen.items() if preflight.ours(of.machine, "base")]
+    there = [name for name, of in done.seen.items() if of.machine.set_of("base").installed]
     wrong = any(result.outcome == FAILED for result in done.results)
     if there:
         say = f"{cluster.name} is deployed on {listed(there)} already: `make verify` checks it"
