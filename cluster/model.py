@@ -275,7 +275,8 @@ class Security:
     controller, of the authorities that sign them; `passphrase` the command that prints what their
     keys are encrypted with, () where it lies in a file beside them. `revoked` are the names in
     certificates of applications that may do nothing any more. `sign` is the command that signs for
-    an authority whose key is not in the folder.
+    an authority whose key is not in the folder. `native_crypto`: the servers encrypt with a native
+    library, not with Java's own code.
     """
 
     authority: Annotated[
@@ -284,6 +285,7 @@ class Security:
     passphrase: fields.Words = ()
     revoked: fields.Words = ()
     sign: fields.Words = ()
+    native_crypto: bool = True
 
 
 class Stage(IntEnum):
@@ -449,6 +451,13 @@ class Cluster:
         """The port of each JMX agent of a machine, by its server."""
         ports = {"kafka": self.ports.kafka_agent, "zookeeper": self.ports.zookeeper_agent}
         return {of: n for of, n in ports.items() if self.metrics.jmx and of in self.units(machine)}
+
+    def native_crypto(self, machine: str) -> list[str]:
+        """The servers of a machine that speak TLS, and do so with the native crypto provider."""
+        since = {"kafka": Stage.BROKERS_ACCEPT, "zookeeper": Stage.VOTERS_ACCEPT}
+        if not (self.security and self.security.native_crypto):
+            return []
+        return [of for of in since if of in self.units(machine) and self.stage >= since[of]]
 
     @property
     def password_files(self) -> dict[str, Path]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import platform
 import sys
 import tempfile
 import time
@@ -14,7 +15,7 @@ from pathlib import Path
 
 import dist
 from cluster.releases import RELEASES
-from dist import archive, jars, launchers, names, pytree, stamp
+from dist import archive, artifacts, crypto, jars, launchers, names, pytree, stamp
 from dist.errors import BuildError
 
 ROOT = pytree.ROOT
@@ -71,6 +72,8 @@ def build(release: str, relock: bool) -> None:
     if release not in RELEASES:
         raise BuildError("SUITE", f"must be {' or '.join(RELEASES)}, is {release}")
     java_archives(jars.HERE, relock)
+    provider = artifacts.crypto_place(platform.machine())
+    _report(provider, partial(crypto.build, platform.machine(), provider))
     python = RELEASES[release].python
     tree = OUT / f"host-{pytree.tag(python)}.tar"
     _report(tree, partial(pytree.build_host, python, tree))
@@ -84,7 +87,8 @@ def java_archives(pins: Path, relock: bool = False) -> dict[str, Path]:
     cache = CACHE if pins == jars.HERE else CACHE / pins.name
     there = {name: of for name, of in ARCHIVES.items() if (pins / f"{name}.pom.xml").exists()}
     if relock:
-        locked = {service: jars.resolve(service, cache, pins) for service in there}
+        poms = (pom.name.partition(".")[0] for pom in pins.glob("*.pom.xml"))
+        locked = {name: jars.resolve(name, cache, pins) for name in poms}
         jars.write_lock(locked, pins / jars.LOCK)
     lock, found = jars.read_lock(pins / jars.LOCK), {}
     for service, artifact in there.items():

@@ -15,7 +15,7 @@ from cluster.files.render import Artifact, Artifacts
 from cluster.model import Cluster, Script, Server
 from cluster.releases import RELEASES
 from cluster.settings.protocol import PROTOCOL, is_older, newest
-from dist import jars, pytree, stamp
+from dist import crypto, jars, pytree, stamp
 from dist.archive import Layout, inspect
 from dist.errors import BuildError
 
@@ -42,7 +42,8 @@ def artifacts(cluster: Cluster) -> Artifacts:
         kafka=_server(kafka),
         zookeeper=_server(zookeeper),
         host=Artifact(f"{PROGRAMS}/host/{host}", link=OURS),
-        agent=_agent(),
+        agent=_locked("agent"),
+        crypto=_locked("crypto"),
         scripts={
             c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(made_by, _requirements(c))}")
             for c in cluster.consumers.values()
@@ -51,17 +52,31 @@ def artifacts(cluster: Cluster) -> Artifacts:
     )
 
 
-def _agent() -> Artifact:
-    (jar,) = jars.read_lock()["agent"].values()
+def _locked(name: str) -> Artifact:
+    """An archive of one of Maven's artifacts; its folder is the same on every kind of machine."""
+    jar, *_ = jars.read_lock()[name].values()
     version = jar.coordinates.rpartition(":")[2]
-    return Artifact(f"{PROGRAMS}/agent/{version}-{jar.sha256[:KEPT]}", version=version)
+    return Artifact(f"{PROGRAMS}/{name}/{version}-{jar.sha256[:KEPT]}", version=version)
 
 
 def agent_archive() -> Path:
     """Prometheus' JMX agent. Raises BuildError where it was not built."""
-    if not (archive := OUT / f"agent-{_agent().version}.tar").exists():
+    if not (archive := OUT / f"agent-{_locked('agent').version}.tar").exists():
         raise BuildError(str(archive), "is missing: make dist")
     return archive
+
+
+def crypto_place(machine: str) -> Path:
+    """Where the crypto provider's archive for a machine (`uname -m`) lies, once it is built."""
+    return OUT / f"crypto-{_locked('crypto').version}-{machine}.tar"
+
+
+@cache
+def crypto_archive(machine: str) -> Path:
+    """That archive, built where it is not up to date. Raises BuildError."""
+    with _building:
+        crypto.build(machine, crypto_place(machine))
+    return crypto_place(machine)
 
 
 def _inspected(server: Server, service: str) -> Layout:

@@ -187,6 +187,7 @@ security:
   authority: inventory/secrets/authority
   # passphrase: [age, --decrypt, -i, /root/age.key, inventory/secrets/authority.age]   # by default a file in it
   # sign: [inventory/scripts/sign.sh]    # your company's authority signs: it reads a request, and prints the certificate
+  # native_crypto: false # the servers encrypt with Java's own code, which takes more CPU, and load no library for it
   # revoked: [feed]      # an application whose key was lost: its certificate counts no more. Names stay here
 
 # A value that could lose data is refused, unless it is named here with the reason. The reason then

@@ -20,7 +20,7 @@ from cluster.renewal.certificates import beside
 from cluster.roll.commands import sh
 from cluster.security.identities import of_machine
 from connect import authority
-from dist.artifacts import agent_archive, artifacts, host_archive
+from dist.artifacts import agent_archive, artifacts, crypto_archive, host_archive
 from roles.archives.operations import UNUSED
 
 HERE, INSTALLED = Path(__file__).parent, connect.ROOT / "build" / "ansible"
@@ -58,6 +58,7 @@ def variables(site: Site) -> dict[str, dict[str, Any]]:
             (of.kafka, cluster.kafka.archive, "libs"),
             (of.zookeeper, cluster.zookeeper.archive, "libs"),
             (of.agent, agent_archive(), "libs"),
+            (of.crypto, crypto_archive(processor), "libs"),
             (of.host, host_archive(release, processor), "lib"),
         )
     ]

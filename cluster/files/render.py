@@ -53,6 +53,7 @@ class Artifacts:
     zookeeper: Artifact
     host: Artifact
     agent: Artifact
+    crypto: Artifact
     scripts: Mapping[str, Artifact] = field(default_factory=dict)
 
 
@@ -141,7 +142,7 @@ class _Renderer:
         self.artifacts = artifacts
         self.templates = environment()
         jar = f"{artifacts.agent.path}/libs/jmx_prometheus_javaagent-{artifacts.agent.version}.jar"
-        self.jar, self.agent = (jar, ["agent.yml"]) if cluster.metrics.jmx else ("", [])
+        self.jar = jar if cluster.metrics.jmx else ""
 
     def text(self, service: str, template: str, **values: object) -> str:
         text = self.templates.get_template(f"{template}.j2").render(
@@ -203,23 +204,35 @@ class _Renderer:
         files = self.set_of("firewall", "root", "firewall.nft", *links, links=links, entrances=ways)
         return replace(files, unit=None)
 
-    def zookeeper(self, machine: Host | Witness) -> FileSet:
+    def server(self, name: str, machine: Host | Witness, *files: str, **values: Any) -> FileSet:
+        """The set of "kafka" or "zookeeper": its own `files`, and what both need to run in Java."""
+        native = name in self.cluster.native_crypto(machine.name)
+        jars = [f"{getattr(self.artifacts, name).path}/libs/*"]
+        files += (f"{name}.service", f"{name}-classes.service")
+        if self.jar:
+            jars.append(self.jar)
+            files += ("agent.yml",)
+        if native:
+            jars.append(f"{self.artifacts.crypto.path}/libs/provider.jar")
+            files += ("java.security",)
         return self.set_of(
-            "zookeeper", "zookeeper", "zookeeper.properties", "logback.xml", "zookeeper.service",
-            "zookeeper-classes.service", *self.agent, agent=agent.configuration("zookeeper"),
-            machine=machine, settings=settings.zookeeper_settings(self.cluster, machine),
+            name, name, *files, machine=machine, agent=agent.configuration(name), native=native,
+            classpath=":".join(jars), **values,
+        )  # fmt: skip
+
+    def zookeeper(self, machine: Host | Witness) -> FileSet:
+        return self.server(
+            "zookeeper", machine, "zookeeper.properties", "logback.xml",
+            settings=settings.zookeeper_settings(self.cluster, machine),
             others=",".join(self._zookeepers(machine, own=False)),
         )  # fmt: skip
 
     def kafka(self, machine: Host) -> FileSet:
         protocol = newest(self.artifacts.kafka.version)
         rows = settings.broker_settings(self.cluster, machine, protocol)
-        return self.set_of(
-            "kafka", "kafka",
-            "server.properties", "log4j.properties", "kafka.service", "kafka-classes.service",
-            *self.agent, agent=agent.configuration("kafka"),
-            machine=machine, settings=rows, flush=_flushes(rows),
-            zookeepers=",".join(self._zookeepers(machine)),
+        return self.server(
+            "kafka", machine, "server.properties", "log4j.properties",
+            settings=rows, flush=_flushes(rows), zookeepers=",".join(self._zookeepers(machine)),
         )  # fmt: skip
 
     def topics(self) -> FileSet:

@@ -136,6 +136,15 @@ def class_data(server: str, state: str, there: bool) -> list[Finding]:
     return [Finding(f"{server}.service", "a class-data archive", found, where)]
 
 
+def native_crypto(server: str, mapped: str) -> list[Finding]:
+    """A server has loaded the native crypto provider. `mapped` names the files in its memory."""
+    if "libamazonCorrettoCryptoProvider" in mapped:
+        return []
+    found = "Java's own code, which takes more CPU"
+    where = f"fab roll, if it is stale; otherwise journalctl -u {server}"
+    return [Finding(f"{server}.service", "TLS by the native library", found, where)]
+
+
 def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
     """No service can do more than it needs; `rated` as EXPOSURE, by unit."""
     return [

@@ -13,7 +13,7 @@ import roles
 from cluster.files.render import Artifact
 from cluster.model import Host, Script
 from connect import cluster
-from dist.artifacts import agent_archive, host_archive, script_archive
+from dist.artifacts import agent_archive, crypto_archive, host_archive, script_archive
 from roles.archives.operations import unpack
 from roles.base.facts import kind
 
@@ -29,6 +29,8 @@ def _wanted(release: str, machine: str) -> dict[Artifact, Path]:
     wanted = {artifacts.host: host_archive(release, machine)}
     if host.name in cluster().nodes and cluster().metrics.jmx:
         wanted[artifacts.agent] = agent_archive()
+    if cluster().native_crypto(host.name):
+        wanted[artifacts.crypto] = crypto_archive(machine)
     if host.name in cluster().voters:
         wanted[artifacts.zookeeper] = cluster().zookeeper.archive
     if isinstance(roles.machine(), Host):

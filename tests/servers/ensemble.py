@@ -5,6 +5,7 @@ with the settings that Standfast renders for them.
 from __future__ import annotations
 
 import os
+import platform
 import shutil
 import subprocess
 import time
@@ -14,12 +15,15 @@ from pathlib import Path
 
 from asking import ask
 from cluster.files.layout import DATA, IDENTITIES, SNAPSHOTS, TRANSACTIONS
+from cluster.files.render import Artifact
+from cluster.files.templating import environment
 from cluster.model import Cluster
 from cluster.observed.seen import VoterSeen
 from cluster.observed.snapshot import snapshot
 from cluster.security import identities
 from cluster.settings.values import broker_settings, zookeeper_settings
 from connect import ROOT, authority
+from dist.artifacts import crypto_place
 from standfast.servers.ask import servers
 
 ARCHIVE = ROOT / "build/dist/zookeeper-3.9.5.tar"
@@ -64,7 +68,7 @@ class Ensemble:
         (home / "data/myid").write_text(str(voter.zookeeper_id))
         if first:
             (home / "log/initialize").touch()
-        command = ["java", *QUICK, "-cp", f"{self.folder}/zookeeper/libs/*", MAIN]
+        command = ["java", *QUICK, *self._jars(cluster, name, "zookeeper"), MAIN]
         with (home / "out").open("ab") as out:
             self.running[name] = subprocess.Popen(
                 [*command, str(home / "zookeeper.properties")], stdout=out, stderr=out, cwd=home
@@ -75,6 +79,26 @@ class Ensemble:
         if process := self.running.pop(name, None):
             process.kill()
             process.wait()
+
+    def provider(self, cluster: Cluster) -> list[str]:
+        """The options with which Java takes the native crypto provider, as a host's unit has them.
+        Its jar is in crypto/libs of the folder from then on.
+        """
+        home = self.folder / "crypto"
+        given = {"cluster": cluster, "etc": home, "artifacts": {"crypto": Artifact(str(home))}}
+        macros = environment().get_template("crypto.j2").make_module(given)
+        if not home.exists():
+            shutil.unpack_archive(crypto_place(platform.machine()), home)
+            (home / "current").mkdir()
+            (home / "current/java.security").write_text(macros.providers())
+        return macros.options().replace("\\", "").split()
+
+    def _jars(self, cluster: Cluster, name: str, server: str) -> list[str]:
+        """A server's class path, and the crypto provider where it has one on that machine."""
+        jars = f"{self.folder}/{server}/libs/*"
+        if server not in cluster.native_crypto(name):
+            return ["-cp", jars]
+        return [*self.provider(cluster), "-cp", f"{jars}:{self.folder}/crypto/libs/*"]
 
     def _identified(self, cluster: Cluster, name: str, text: str) -> str:
         """The text of a server's settings with the identities that a host has, where it has any."""
@@ -112,7 +136,7 @@ class Servers(Ensemble):
         text = self._identified(cluster, host, text.replace(DATA, str(self.data(host))))
         (home / "server.properties").write_text(text)
         log4j = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"
-        command = ["java", *java, log4j, "-cp", f"{self.folder}/kafka/libs/*"]
+        command = ["java", *java, log4j, *self._jars(cluster, host, "kafka")]
         with (home / "out").open("ab") as out:
             self.running[home.name] = subprocess.Popen(
                 [*command, "kafka.Kafka", str(home / "server.properties")],

@@ -35,6 +35,7 @@ GB = 10**9
 ARTIFACTS = Artifacts(
     kafka=Artifact("/opt/standfast/kafka/k"),
     zookeeper=Artifact("/opt/standfast/zookeeper/z"),
+    crypto=Artifact("/opt/standfast/crypto/c"),
     agent=Artifact("/opt/standfast/agent/a", version="1"),
     host=Artifact("/opt/standfast/host/h", link="/opt/standfast/host/current"),
 )
@@ -126,9 +127,7 @@ def machine(name: str = "kafka1", **changes: Any) -> MachineSeen:
         folders={path: FolderSeen(user, 0o750) for path, user in owners.items()},
         disks={DATA: DiskSeen(5 * GB, 4 * GB, GB // 2, "ext4", ("rw", "relatime"))},
         listeners=_listeners(voter, pids),
-        whole=frozenset(
-            a.path for a in (ARTIFACTS.kafka, ARTIFACTS.zookeeper, ARTIFACTS.host, ARTIFACTS.agent)
-        ),
+        whole=frozenset(a.path for a in vars(ARTIFACTS).values() if isinstance(a, Artifact)),
         sysctl={"vm.swappiness": Sysctl("1", True), "vm.max_map_count": Sysctl("262144", True)},
         meta_properties={"cluster.id": "abc", "broker.id": "1"},
         synchronised=True,

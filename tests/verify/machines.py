@@ -122,6 +122,8 @@ def owners(cluster: Cluster, machine: Machine) -> dict[str, str]:
 def archives(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[str]:
     """Where the archives of a host or a witness are unpacked."""
     paths = [artifacts.host.path, *([artifacts.agent.path] if cluster.agents(machine.name) else [])]
+    if cluster.native_crypto(machine.name):
+        paths.append(artifacts.crypto.path)
     if machine.name in cluster.voters:
         paths.append(artifacts.zookeeper.path)
     if isinstance(machine, Host):

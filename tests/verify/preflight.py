@@ -29,7 +29,9 @@ from tests.verify.outcome import UNASKED, UNSETTABLE, told, unset
 from tests.verify.table import FAILED, NOTED, PASSED, UNSET, Result, show
 
 # No archive need be built for a look: which files there will be is what counts.
-UNBUILT = Artifacts(*(Artifact(f"/opt/{name}") for name in ("kafka", "zookeeper", "host", "agent")))
+UNBUILT = Artifacts(
+    *(Artifact(f"/opt/{name}") for name in ("kafka", "zookeeper", "host", "agent", "crypto"))
+)
 GROUPS = ("ssh", "machine", "there", "network", "noted")
 
 

@@ -59,3 +59,18 @@ def test_each_server_has_its_class_data_archive(node: str) -> None:
             unasked(node, error)
         found += health.class_data(server, state, size != "0")
     hold(found)
+
+
+def test_each_server_encrypts_in_native_code(node: str) -> None:
+    """native crypto provider loaded"""
+    cluster, found = connect.cluster(), []
+    for server in cluster.native_crypto(node):
+        process = f"/proc/$(systemctl show --value -p MainPID {server}.service)"
+        command = sh(f"grep -o '[^/]*[.]so$' {process}/maps | uniq")
+        try:
+            found += health.native_crypto(
+                server, machines.run(cluster, cluster.nodes[node], command)
+            )
+        except OSError as error:
+            unasked(node, error)
+    hold(found)

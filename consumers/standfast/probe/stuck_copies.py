@@ -108,13 +108,15 @@ class Fetching(Turns):
 
     def _behind(self) -> set[str]:
         """As the other brokers say, all of them: one that is silent ends the matter."""
-        told = []
+        me, found = self._server.broker_id, None
+        if me is None:
+            return set()
         for peer in self._server.peers:
             try:
-                told.append(self._ask(peer, PEER))
+                told = behind(me, self._ask(peer, PEER))
             except OSError:
                 return set()
-        me = self._server.broker_id
-        if me is None or not told:
-            return set()
-        return set.intersection(*(behind(me, one) for one in told))
+            found = told if found is None else found & told
+            if not found:  # all is well, mostly: each further question would cost a handshake
+                break
+        return found or set()

@@ -26,6 +26,7 @@ from standfast.topics import plan
 
 ROOT = Path(__file__).resolve().parents[4]
 ARTIFACTS = Artifacts(
+    crypto=Artifact("/opt/standfast/crypto/fff"),
     agent=Artifact("/opt/standfast/agent/eee"),
     kafka=Artifact("/opt/standfast/kafka/aaa"),
     zookeeper=Artifact("/opt/standfast/zookeeper/bbb"),
@@ -86,21 +87,14 @@ def test_the_fingerprint_changes_with_a_setting_of_that_service_alone(inventory:
 
 
 def test_the_fingerprint_changes_with_the_archive(inventory: Path) -> None:
-    other = Artifacts(
-        Artifact("/opt/standfast/kafka/ddd"), ARTIFACTS.zookeeper, ARTIFACTS.host, ARTIFACTS.agent
-    )
+    other = replace(ARTIFACTS, kafka=Artifact("/opt/standfast/kafka/ddd"))
     cluster = load(inventory)
     before, after = sets_of(cluster, "kafka1"), sets_of(cluster, "kafka1", other)
     assert before["kafka"].fingerprint != after["kafka"].fingerprint
 
 
 def test_a_new_version_of_the_hosts_programs_restarts_no_broker(inventory: Path) -> None:
-    newer = Artifacts(
-        ARTIFACTS.kafka,
-        ARTIFACTS.zookeeper,
-        Artifact("/opt/standfast/host/eee", link="/opt/standfast/host/current"),
-        ARTIFACTS.agent,
-    )
+    newer = replace(ARTIFACTS, host=replace(ARTIFACTS.host, path="/opt/standfast/host/eee"))
     cluster = load(inventory)
     before, after = sets_of(cluster, "kafka1"), sets_of(cluster, "kafka1", newer)
     changed = [n for n in before if before[n].fingerprint != after[n].fingerprint]
