@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,8 @@ _NULL, _BOOL, _INT, _FLOAT = (
 
 
 MOST_VALUES = 100_000
+# libyaml and PyYAML read some texts with these characters differently.
+ODD = re.compile(r"[\t\ufeff]|^[^#\n]*[?!%]|[|>][-+0-9]*#", re.MULTILINE)
 SENTENCES = {  # of PyYAML, and ours
     r"mapping values are not allowed here": "a colon too many, or not indented as the line above",
     r"expected <block end>.*": "not indented as the lines above",
@@ -44,6 +47,24 @@ for _tag, _pattern, _first in (
     _Composer.add_implicit_resolver(_tag, re.compile(rf"^({_pattern})$"), _first)
 
 
+class _Quick(_Composer):
+    """libyaml parses, ten times faster. Python still composes: libyaml crashes on deep nesting."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__("")
+        parser = yaml.CSafeLoader(text)
+        for name in ("check_event", "peek_event", "get_event"):
+            setattr(self, name, getattr(parser, name))
+
+
+def _node(text: str) -> yaml.Node | None:
+    """The text's one document. PyYAML judges all that is odd or wrong: SENTENCES has its words."""
+    if not ODD.search(text):
+        with suppress(yaml.YAMLError):
+            return _Quick(text).get_single_node()
+    return _Composer(text).get_single_node()
+
+
 def read(path: Path, shown_as: Path | str | None = None) -> dict[str, Any]:
     """The mapping in the file `path`.
 
@@ -65,7 +86,7 @@ def read(path: Path, shown_as: Path | str | None = None) -> dict[str, Any]:
 def _composed(path: Path) -> yaml.Node | Problem:
     """The file as PyYAML's tree of nodes, or why it has none."""
     try:
-        node: yaml.Node | None = yaml.compose(fields.read(path), _Composer)
+        node = _node(fields.read(path))
     except FileNotFoundError:
         return Problem("", "no such file; name an inventory that exists")
     except UnicodeDecodeError as error:

@@ -17,7 +17,7 @@ EVENTS = 'standfast_event_timestamp_seconds{@, kind=~"deploy|change|fault|alarm"
 
 def dashboards() -> dict[str, dict[str, Any]]:
     """Each as Grafana imports it, by name."""
-    described = yaml.safe_load(Path(__file__).with_suffix(".yml").read_text("utf-8"))
+    described = yaml.load(Path(__file__).with_suffix(".yml").read_bytes(), yaml.CSafeLoader)
     return {name: _dashboard(name, panels) for name, panels in described.items()}
 
 
