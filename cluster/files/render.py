@@ -12,12 +12,13 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cache, cached_property
 from typing import Any
 
 from cluster.fields import ROOT
 from cluster.files import layout, readback
 from cluster.files.entrances import Entrance, entrances, listens, of_monitor
-from cluster.files.templating import environment
+from cluster.files.templating import as_yaml, environment
 from cluster.files.unitfile import quoted
 from cluster.model import Cluster, Collector, Host, Machine, Monitor, Script, Stage, Witness
 from cluster.monitoring import agent, rules
@@ -73,12 +74,12 @@ class FileSet:
     links: Mapping[str, str] = field(default_factory=dict)
     secrets: frozenset[str] = frozenset()
 
-    @property
+    @cached_property
     def digests(self) -> dict[str, str]:
         """SHA-256 (hexadecimal) of each file, by name."""
         return {name: sha256(text) for name, text in sorted(self.files.items())}
 
-    @property
+    @cached_property
     def fingerprint(self) -> str:
         """The name of the set's folder."""
         return fingerprint(self.user, self.digests)
@@ -216,7 +217,7 @@ class _Renderer:
             jars.append(f"{self.artifacts.crypto.path}/libs/provider.jar")
             files += ("java.security",)
         return self.set_of(
-            name, name, *files, machine=machine, agent=agent.configuration(name), native=native,
+            name, name, *files, machine=machine, agent=_agent(name), native=native,
             classpath=":".join(jars), **values,
         )  # fmt: skip
 
@@ -345,6 +346,11 @@ class _Renderer:
             template = f"consumers/{kind}.properties"
             files[f"{kind}.properties"] = self.text(name, template, settings=rows, **values)
         return FileSet(name, unit, "standfast", files, _unit_link(unit), secrets)
+
+
+@cache  # each host has the same
+def _agent(server: str) -> str:
+    return as_yaml(agent.configuration(server))
 
 
 def _flushes(rows: Iterable[settings.Setting]) -> bool:

@@ -8,6 +8,7 @@ import re
 import shlex
 import signal
 from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 
 from cluster.sizes import parse_size
 
@@ -44,10 +45,15 @@ def words(line: str) -> list[str]:
 
 def directives(text: str) -> dict[str, list[str]]:
     """What a unit file sets: each directive's values, in their order."""
+    return {name: list(values) for name, values in _directives(text).items()}
+
+
+@lru_cache(256)  # each check of a unit asks again
+def _directives(text: str) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     lines = [line for line in text.splitlines() if not line.lstrip().startswith(("#", ";"))]
     for line in re.sub(r"\\\n\s*", " ", "\n".join(lines)).splitlines():
-        name, equals, value = (part.strip() for part in line.partition("="))
+        name, equals, value = map(str.strip, line.partition("="))
         if equals and not name.startswith("["):
             found.setdefault(name, []).append(value)
     return found
@@ -106,12 +112,17 @@ def _property(name: str) -> str:
     return f"{name[:-3]}USec" if name.endswith("Sec") else name
 
 
+@lru_cache(1024)  # shlex is slow, and the hosts' units have the same lines
+def _split(value: str) -> tuple[str, ...]:
+    return tuple(shlex.split(value))
+
+
 def _expected(name: str, values: list[str]) -> set[str]:
     if name.startswith("Exec"):
-        lines = [" ".join(shlex.split(value.lstrip("-@:+!"))) for value in values if value]
+        lines = [" ".join(_split(value.lstrip("-@:+!"))) for value in values if value]
         return {" ".join(line.replace("%%", "%").split()) for line in lines}
     if name in LISTS:
-        return {_word(name)(word) for value in values for word in shlex.split(value)}
+        return {_word(name)(word) for value in values for word in _split(value)}
     return {_word(name)(values[-1])}
 
 
@@ -120,7 +131,7 @@ def _shown(name: str, value: str) -> set[str]:
         argv = re.findall(r"argv\[\]=(.*?) ; ignore_errors=", value)
         return {" ".join(words.split()) for words in argv}
     if name in LISTS:
-        return {_word(name)(word) for word in shlex.split(value)}
+        return {_word(name)(word) for word in _split(value)}
     return {_word(name)(value)}
 
 

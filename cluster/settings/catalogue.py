@@ -229,4 +229,6 @@ def read_properties(path: Path) -> Iterator[tuple[str, str, str, str]]:
 
 def fill(text: str, facts: Mapping[str, object]) -> str:
     """`text` with each {name} replaced by that fact."""
+    if "{" not in text:
+        return text
     return re.sub(r"\{([\w.]+)\}", lambda found: str(facts[found[1]]), text)
