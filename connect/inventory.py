@@ -17,6 +17,7 @@ from cluster.model import Cluster, Securing
 from cluster.problems import InventoryError, no_such
 from cluster.securing import stages
 from cluster.voters import between
+from connect import quick
 from lab.machine import LabError, enter
 from standfast import clients, textfile
 
@@ -101,6 +102,7 @@ def begin(doing: str) -> Cluster:
     `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
     operator's identity cannot be made, or a machine that --without names can be reached.
     """
+    quick.start()
     found = cluster()
     shown = os.path.relpath(found.path)
     names = " ".join(name for name in found.machines if name not in found.without)
