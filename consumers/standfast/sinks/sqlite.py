@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
     from standfast.sinks.rows import Records, Row
 
+LOCKED_SECONDS = 3.0  # how long one attempt waits for another writer
+
 
 class SqliteSink(Sink):
     """Records in one SQLite file on this host: WAL, and flushed to the disk at each commit."""
@@ -57,7 +59,7 @@ class SqliteSink(Sink):
         return str(self._path)
 
     def _connected(self) -> sqlite3.Connection:
-        connection = sqlite3.connect(self._path, timeout=3.0, isolation_level=None)
+        connection = sqlite3.connect(self._path, timeout=LOCKED_SECONDS, isolation_level=None)
         connection.execute("PRAGMA journal_mode = WAL")
         connection.execute("PRAGMA synchronous = FULL")  # the disk has it, not the page cache
         return connection

@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaError, Message, Producer, TopicPartition
 
+from tests.unit.kafka_base import Kafka
+
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "inventory" / "scripts" / "large_trades.py"
 SMALL = b'{"trade_id": "small", "price": "10.00", "quantity": 1}'
@@ -22,8 +24,8 @@ HUGE = b'{"trade_id": "huge", "price": "5000.50", "quantity": 100}'
 
 @pytest.fixture
 def kafka() -> Producer:
-    """A producer with a broker of librdkafka's own inside, on the loopback address."""
-    return Producer({"test.mock.num.brokers": 1, "log_level": 0})
+    """A producer with a broker of librdkafka's own inside, where a new group begins at once."""
+    return Kafka().producer
 
 
 def test_it_says_large_trades_and_goes_on_after_a_record_that_is_none(
@@ -53,7 +55,7 @@ def test_it_says_large_trades_and_goes_on_after_a_record_that_is_none(
         while "huge" not in said.read_text():
             assert script.poll() is None, f"the script ended: {said.read_text()}"
             assert time.monotonic() < deadline, f"no large trade within 30 s: {said.read_text()}"
-            time.sleep(0.1)
+            time.sleep(0.02)
         script.send_signal(signal.SIGTERM)
         assert script.wait(15) == 0, said.read_text()
     finally:

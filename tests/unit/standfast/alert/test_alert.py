@@ -24,7 +24,9 @@ from standfast.alert.journal import BOOT, start
 from standfast.alert.send import post
 from standfast.errors import Failure, UserError
 from standfast.supervision import Stop
+from tests.unit.clock_base import Clock
 
+PYTHON = (sys.executable, "-S")  # it starts faster without the installed packages
 # As journalctl --follow --no-tail: from --cursor= (the line itself too), or all of it.
 JOURNALCTL = """
 import json, pathlib, sys, time
@@ -44,7 +46,8 @@ COMMAND = """
 import json, os, pathlib, sys, time
 here = pathlib.Path(sys.argv[1])
 if (here / "hang").exists():
-    time.sleep(60)
+    (here / "hangs").touch()
+    time.sleep(120)
 if (here / "fail").exists():
     sys.exit("no route to the pager")
 known = {k[10:].lower(): v for k, v in os.environ.items() if k.startswith("STANDFAST_")}
@@ -61,11 +64,11 @@ class Host:
         self.lines = 0
         (root / "journal").touch()
         (root / "command.py").write_text(COMMAND)
-        command = (sys.executable, str(root / "command.py"), str(root)) if tells else ()
+        command = (*PYTHON, str(root / "command.py"), str(root)) if tells else ()
         self.config = Config("lab", "kafka1", root / "state.json", command)
 
     def start(self) -> None:
-        follow = (sys.executable, "-c", JOURNALCTL, str(self.root / "journal"))
+        follow = (*PYTHON, "-c", JOURNALCTL, str(self.root / "journal"))
         self.stop = Stop()
         self.thread = threading.Thread(
             target=Alert(self.config, (), follow).watch, args=[self.stop]
@@ -96,6 +99,13 @@ class Host:
     def state(self) -> dict[str, Any]:
         path = self.root / "state.json"
         return dict(json.loads(path.read_text())) if path.exists() else {"causes": {}}
+
+
+@pytest.fixture(autouse=True)
+def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The service looks more often, so that no test waits for its turns."""
+    monkeypatch.setattr("standfast.alert.alert.TURN", 0.03)
+    monkeypatch.setattr("standfast.alert.alert.SOON", 0.01)
 
 
 @pytest.fixture
@@ -207,13 +217,14 @@ def test_a_command_that_fails_is_tried_again_until_it_succeeds(
 def test_a_command_that_hangs_is_ended_and_the_journal_is_read_meanwhile(
     host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(send, "ANSWER", 4.0)
+    monkeypatch.setattr(send, "time", clock := Clock())
     monkeypatch.setattr("standfast.alert.decide.RETRY_FIRST", 0.1)
     (host.root / "hang").touch()
     host.alarm("a: first")
     host.alarm("b: second")
-    wait(lambda: "b" in host.state()["causes"], 3.9)
+    wait(lambda: "b" in host.state()["causes"] and (host.root / "hangs").exists())
     (host.root / "hang").unlink()
+    clock.sleep(send.ANSWER)
     wait(lambda: sorted(line.split(": ")[2] for line in host.told()) == ["first", "second"])
 
 
@@ -279,7 +290,7 @@ def receiver() -> Iterator[tuple[str, list[bytes], list[int]]]:
             """Nothing."""
 
     server = HTTPServer(("127.0.0.1", 0), Receiver)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     yield f"http://127.0.0.1:{server.server_port}/hook", posted, answers
     server.shutdown()
     server.server_close()
@@ -318,8 +329,9 @@ def test_a_webhook_that_nobody_answers_is_a_failure() -> None:
 
 
 def test_a_webhook_is_posted_to_by_the_program_itself(
-    tmp_path: Path, receiver: tuple[str, list[bytes], list[int]]
+    tmp_path: Path, receiver: tuple[str, list[bytes], list[int]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("standfast.alert.decide.RETRY_FIRST", 0.1)
     url, posted, answers = receiver
     answers.append(500)
     path = tmp_path / "alert.toml"
@@ -327,7 +339,7 @@ def test_a_webhook_is_posted_to_by_the_program_itself(
     path.write_text(f'cluster = "lab"\nhost = "kafka1"\nstate = "{state}"\nwebhook = "{url}"\n')
     host = Host(tmp_path)
     poster = (sys.executable, "-m", "standfast", "alert", str(path), "--post")
-    follow = (sys.executable, "-c", JOURNALCTL, str(tmp_path / "journal"))
+    follow = (*PYTHON, "-c", JOURNALCTL, str(tmp_path / "journal"))
     alert = Alert(textfile.read(path, Config), poster, follow)
     stop = Stop()
     thread = threading.Thread(target=alert.watch, args=[stop])

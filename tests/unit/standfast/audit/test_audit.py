@@ -251,7 +251,10 @@ BUT_FOR = (
         ({"committed": 0}, 1, "nothing to judge yet; 10 not collected yet; next: fab status"),
     ],
 )
-def test_each_finding_has_its_word_and_its_exit_code(more: Any, code: int, says: str) -> None:
+def test_each_finding_has_its_word_and_its_exit_code(
+    more: Any, code: int, says: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tasks.audit.screen.stored_at", lambda *_: {})  # it would ask the lab
     found = task.Found(lab(), {"collector": together([answer(**more)], {})})
     assert (found.code, task.as_object(found)["good"]) == (code, code == 0)
     assert verdict(found).startswith(says)

@@ -11,7 +11,7 @@ from standfast.audit.union import Verdict, judge, union
 from standfast.feed.ledger import Ledger
 from standfast.ranges import Ranges
 from standfast.sinks.sqlite import SqliteSink
-from tests.unit.standfast.sinks.test_sinks import record
+from tests.unit.standfast.sinks.sinks_base import record
 
 
 def ledger(last: int, runs: int = 1, once: int | None = None) -> Ledger:

@@ -9,7 +9,7 @@ from standfast.collect import dead_letters
 from standfast.collect.dead_letters import DeadLetters
 from standfast.records import VALUE_LEFT_OUT
 from tests.unit.kafka_base import Kafka
-from tests.unit.standfast.sinks.test_sinks import record
+from tests.unit.standfast.sinks.sinks_base import record
 
 BAD = record(7, b"bad")
 

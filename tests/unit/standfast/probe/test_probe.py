@@ -132,7 +132,7 @@ def start() -> Iterator[Start]:
     started = []
 
     def start_one() -> tuple[subprocess.Popen[str], str]:
-        command = [sys.executable, "-c", SERVER]
+        command = [sys.executable, "-S", "-c", SERVER]
         server = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         started.append(server)
         assert server.stdout is not None

@@ -1,8 +1,11 @@
-"""A sink that a collector of the version before made: its tables, and what stood in them."""
+"""Records for tests, and a sink that a collector of the version before made, with its rows."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
+
+from standfast.records import Record, content_hash
 
 VERSION_1 = (Path(__file__).parent / "sink_version_1.sql").read_text()
 
@@ -44,3 +47,10 @@ def version_1(types: dict[str, str], mark: str) -> Iterable[tuple[str, tuple[Any
             f"INSERT INTO dead_letters VALUES ({marks})",
             ("id-1", "trades", 0, offset, reason, None, None, 1, 1, "kafka1"),
         )
+
+
+def record(offset: int, value: bytes = b"v", sequence: int | None = None, **more: object) -> Record:
+    feed = None if sequence is None else "feed-1"
+    made = Record("id-1", "trades", 0, offset, b"k", value, [], 1, None, feed, sequence, b"")
+    made = replace(made, **more)  # type: ignore[arg-type]
+    return replace(made, sha256=content_hash(made.key, made.value, made.headers))

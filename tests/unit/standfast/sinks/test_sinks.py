@@ -14,19 +14,11 @@ from pathlib import Path
 import pytest
 
 from standfast.errors import UserError
-from standfast.records import Record, content_hash
 from standfast.sinks import base, schema
 from standfast.sinks.base import Refused, Unavailable
 from standfast.sinks.judging import judge
 from standfast.sinks.sqlite import SqliteSink
-from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, version_1
-
-
-def record(offset: int, value: bytes = b"v", sequence: int | None = None, **more: object) -> Record:
-    feed = None if sequence is None else "feed-1"
-    made = Record("id-1", "trades", 0, offset, b"k", value, [], 1, None, feed, sequence, b"")
-    made = replace(made, **more)  # type: ignore[arg-type]
-    return replace(made, sha256=content_hash(made.key, made.value, made.headers))
+from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, record, version_1
 
 
 @pytest.fixture
@@ -102,7 +94,11 @@ def test_a_full_disk_is_waited_for_and_what_was_there_stays(sink: SqliteSink) ->
     assert len(stored(sink)) == 50
 
 
-def test_a_locked_sink_is_unavailable_and_the_attempt_is_bounded(sink: SqliteSink) -> None:
+def test_a_locked_sink_is_unavailable_and_the_attempt_is_bounded(
+    sink: SqliteSink, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("standfast.sinks.sqlite.LOCKED_SECONDS", 0.05)
+    sink.close()  # its next connection waits that long
     other = sqlite3.connect(sink.name, isolation_level=None)
     other.execute("BEGIN IMMEDIATE")
     with pytest.raises(Unavailable, match="locked"):
@@ -250,7 +246,7 @@ CHILD = """
 import sys
 from pathlib import Path
 sys.path[:0] = {paths!r}
-from test_sinks import record
+from sinks_base import record
 from standfast.sinks.sqlite import SqliteSink
 sink = SqliteSink(Path({path!r}), "c", "h")
 for start in range(0, 10**9, 50):
