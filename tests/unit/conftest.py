@@ -1,8 +1,18 @@
 """What holds for every unit test."""
 
+import gc
+
 import pytest
 
 from standfast import clients
+
+# Python would search all modules and collected tests for garbage again and again, and find none.
+gc.set_threshold(50_000)
+
+
+def pytest_collection_finish() -> None:
+    """What is there by now stays until the end."""
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)

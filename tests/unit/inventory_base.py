@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -75,11 +77,16 @@ def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     return tree
 
 
+@cache
+def _tree(text: str) -> dict[str, Any]:
+    return yaml.safe_load(text) or {}
+
+
 def write(root: Path, *patches: str) -> Path:
     """The base with the patches (YAML) as root/inventory/test.yml, and the script that it names."""
-    tree = yaml.load(BASE, yaml.CSafeLoader)
+    tree = deepcopy(_tree(BASE))
     for patch in patches:
-        tree = merged(tree, yaml.safe_load(patch) or {})
+        tree = merged(tree, deepcopy(_tree(patch)))
     if tree.get("security") == {"authority": "authority"}:  # not the project's folder
         tree["security"]["authority"] = str(root / "authority")
     script = root / "scripts" / "mine.py"

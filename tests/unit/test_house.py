@@ -37,9 +37,17 @@ def may_import(importer: str, imported: str) -> bool:
     return here in INSIDE and INSIDE.index(there) < INSIDE.index(here)
 
 
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """As ast.walk, without the expressions: no import stands in one."""
+    yield node
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield from statements(child)
+
+
 def imports(path: Path) -> Iterator[str]:
     """All that a file imports of ours: at its top, inside functions and for types alone."""
-    for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+    for node in statements(ast.parse(path.read_text("utf-8"))):
         found = []
         if isinstance(node, ast.Import):
             found = [alias.name for alias in node.names]

@@ -74,7 +74,8 @@ def set_seen(wanted: FileSet) -> SetSeen:
     return SetSeen(mark, mark, mark, running, running, {mark: files})
 
 
-def shown(text: str) -> dict[str, str]:
+@cache
+def _shown(text: str) -> dict[str, str]:
     """What systemd shows of a unit that it loaded as it is."""
     found = {"ActiveState": "active", "UnitFileState": "enabled", "LoadState": "loaded"}
     for name, values in unitfile.directives(text).items():
@@ -108,7 +109,7 @@ def machine(name: str = "kafka1", **changes: Any) -> MachineSeen:
         release="bookworm",
         python="3.11",
         java={u: "17.0.9" for u in ("zookeeper.service", "kafka.service") if u in units},
-        units={unit: shown(s.files[unit]) for unit, s in units.items()},
+        units={unit: dict(_shown(s.files[unit])) for unit, s in units.items()},
         sets={s.service: set_seen(s) for s in mine},
         links={
             path: f"/etc/standfast/{s.service}/current/{file}"

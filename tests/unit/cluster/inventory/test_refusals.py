@@ -10,8 +10,8 @@ import yaml
 from cluster.problems import InventoryError
 from tests.unit.inventory_base import LAB, loaded, problems
 
-ROWS: dict[str, list[dict[str, str]]] = yaml.safe_load(
-    Path(__file__).with_name("refusals.yml").read_text(encoding="utf-8")
+ROWS: dict[str, list[dict[str, str]]] = yaml.load(
+    Path(__file__).with_name("refusals.yml").read_bytes(), yaml.CSafeLoader
 )
 ACCEPT = "; if you mean it, give the reason under accept_risk"
 

@@ -6,6 +6,7 @@ import io
 import json
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -44,9 +45,17 @@ def lab_with(
     kafka: dict[str, str] | None = None, heap: str = "96M", password: str = "hunter2"
 ) -> tuple[Cluster, dict[str, list[FileSet]]]:
     """The lab's inventory with changes, and the sets of every machine with a voter."""
+    cluster, sets = _rendered(tuple((kafka or {}).items()), heap, password)
+    return cluster, {name: list(of) for name, of in sets.items()}
+
+
+@cache
+def _rendered(
+    kafka: tuple[tuple[str, str], ...], heap: str, password: str
+) -> tuple[Cluster, dict[str, list[FileSet]]]:
     cluster = replace(
         lab(),
-        kafka=replace(lab().kafka, settings={**lab().kafka.settings, **(kafka or {})}),
+        kafka=replace(lab().kafka, settings={**lab().kafka.settings, **dict(kafka)}),
         zookeeper=replace(lab().zookeeper, heap=heap),
     )
     with TemporaryDirectory() as folder:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache
 
 import pytest
 
@@ -25,6 +26,7 @@ def archives(version: str) -> Artifacts:
     return replace(ARTIFACTS, kafka=Artifact(place, version=version))
 
 
+@cache
 def asked(version: str, protocol: str = "") -> tuple[Cluster, dict[str, list[FileSet]]]:
     """The lab with an archive, the protocol named or not, and the sets of its brokers."""
     settings = {**lab().kafka.settings, **({PROTOCOL: protocol} if protocol else {})}

@@ -22,16 +22,21 @@ from tests.unit import verify_base
 from tests.unit.inventory_base import loaded
 
 OWN = "{ports: {kafka: 9093}, applications: {old: {reads: [trades], password_file: secret}}}"
+Staged = tuple[Cluster, dict[Stage, list[FileSet]]]
 
 
 def move(stage: int, back: bool = False) -> Securing:
     return Securing(Stage(stage), 9092, 9093, back)
 
 
+def made(root: Path) -> Cluster:
+    (root / "secret").write_text("hunter2")
+    return loaded(root, OWN, "consumers: {mine: REMOVED}")
+
+
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    (tmp_path / "secret").write_text("hunter2")
-    return loaded(tmp_path, OWN, "consumers: {mine: REMOVED}")
+    return made(tmp_path)
 
 
 def sets(cluster: Cluster, stage: int) -> list[FileSet]:
@@ -99,12 +104,20 @@ def test_the_first_and_the_last_stage_restart_nothing(cluster: Cluster) -> None:
         assert one == other
 
 
+@pytest.fixture(scope="module")
+def staged(tmp_path_factory: pytest.TempPathFactory) -> Staged:
+    """A cluster, and the sets of kafka1 at each stage."""
+    cluster = made(tmp_path_factory.mktemp("staged"))
+    return cluster, {stage: sets(cluster, stage) for stage in Stage}
+
+
 @pytest.mark.parametrize("there", list(Stage))
-def test_a_deploy_that_leaves_a_stage_out_is_refused(cluster: Cluster, there: Stage) -> None:
+def test_a_deploy_that_leaves_a_stage_out_is_refused(staged: Staged, there: Stage) -> None:
+    cluster, rendered = staged
     seen = {"kafka1": machine(cluster, there)}
     assert stages.reached(seen["kafka1"]) == there
     for wanted in Stage:
-        asked = stages.at(cluster, move(wanted)), {"kafka1": sets(cluster, wanted)}
+        asked = stages.at(cluster, move(wanted)), {"kafka1": rendered[wanted]}
         for securing, most in ((True, 1), (False, 0)):  # only fab secure begins the next stage
             found = [one.what for one in refusals(*asked, seen, securing=securing)]
             assert found == (["security"] if abs(wanted - there) > most else [])

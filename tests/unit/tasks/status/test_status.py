@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 from dataclasses import replace
+from functools import cache
 from typing import Any
 
 import pytest
@@ -30,6 +31,7 @@ HOST = {
 }  # fmt: skip
 
 
+@cache
 def status(name: str) -> Status:
     return judged(LAB, SETS, "", captured.seen(name))
 
