@@ -104,7 +104,7 @@ five: dist ## five brokers of which any two die, on a lab of their own
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
 	@$(VENV)python -m drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
-unit: setup ## the unit tests: a minute, no root
+unit: setup ## the unit tests: half a minute, no root
 	@$(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
 
 mutations: setup ## does a test notice where a safety mechanism is taken away, in a copy? ONLY=gate for some

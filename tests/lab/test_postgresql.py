@@ -1,4 +1,4 @@
-"""The unit tests of the PostgreSQL sink, on a server on the lab's database host: a machine that
+"""The tests of the PostgreSQL sink, on a server on the lab's database host: a machine that
 builds need not have one.
 """
 
@@ -12,7 +12,7 @@ import pytest
 import connect
 from cluster.model import Cluster
 from cluster.roll import commands
-from tests.unit.standfast.sinks.test_postgresql import *  # noqa: F403
+from tests.servers.test_postgresql import *  # noqa: F403
 
 PORT = 5433
 

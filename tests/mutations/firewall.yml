@@ -21,7 +21,7 @@ roles/firewall/operations.py:
       becomes: 'true;'
 
 templates/firewall/firewall.nft.j2:
-  tests: [cluster/files/test_entrances]
+  tests: [../servers/test_entrances]
   without:
     - why: A connection from before the rules goes on, whoever speaks first.
       text: tcp flags & (syn | ack) != syn accept

@@ -3,7 +3,7 @@
 It stands in the .yml files beside this one:
 
     consumers/standfast/feed/ledger.py:              a file
-      tests: [test_ledger, test_feed]           of tests/unit, narrow ones first
+      tests: [test_ledger, test_feed]           of tests/unit (or ../servers/…), narrow ones first
       without:
         - why: what would happen without it
           text: os.fdatasync(file)              stands in the file exactly once
@@ -52,7 +52,7 @@ def load(files: Sequence[Path] = ()) -> list[Mechanism]:
     """All mechanisms of the list, or those of other `files`."""
     found = []
     for path in files or sorted(Path(__file__).parent.glob("*.yml")):
-        for file, of in yaml.safe_load(path.read_text(encoding="utf-8")).items():
+        for file, of in yaml.load(path.read_bytes(), yaml.CSafeLoader).items():
             tests = tuple(f"tests/unit/{name}.py" for name in of["tests"])
             found += [Mechanism(file=file, tests=tests, **one) for one in of["without"]]
     return found

@@ -111,7 +111,7 @@ consumers/standfast/collect/strangers.py:
       becomes: return []
 
 consumers/standfast/sinks/base.py:
-  tests: [standfast/sinks/test_sinks, standfast/sinks/test_postgresql]
+  tests: [standfast/sinks/test_sinks, ../servers/test_postgresql]
   without:
     - why: Two collectors that store one record in the same moment store it once.
       text: if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows)
@@ -133,7 +133,7 @@ consumers/standfast/sinks/sqlite.py:
       becomes: 'connection.execute("PRAGMA synchronous = OFF")'
 
 consumers/standfast/sinks/postgresql.py:
-  tests: [standfast/sinks/test_postgresql]
+  tests: [../servers/test_postgresql]
   without:
     - why: What is committed is on the database's disk.
       text: synchronous_commit=on

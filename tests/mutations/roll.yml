@@ -123,14 +123,14 @@ roles/archives/operations.py:
         f"touch {new}/.whole",
 
 inventory/hosts.py:
-  tests: [test_sshsettings]
+  tests: [../servers/test_sshsettings]
   without:
     - why: A deploy trusts no machine whose key it has never seen.
       text: '"ssh_strict_host_key_checking": "yes"'
       becomes: '"ssh_strict_host_key_checking": "accept-new"'
 
 connect/ssh.py:
-  tests: [test_sshsettings]
+  tests: [../servers/test_sshsettings]
   without:
     - why: Nor does any other command.
       text: paramiko.RejectPolicy()
@@ -163,7 +163,7 @@ cluster/files/readback.py:
       becomes: pass
 
 tests/verify/own.py:
-  tests: [verify/test_own]
+  tests: [../servers/test_own_checks]
   without:
     - why: A user's own check never passes on a machine that cannot be asked.
       text: pytest.fail(f"{UNASKED}{error}", pytrace=False)

@@ -29,8 +29,7 @@ from standfast.sinks.base import Raced, Refused, TooSlow, Unavailable
 from standfast.sinks.judging import Written
 from standfast.sinks.postgresql import PostgresSink
 from tests.unit.standfast.collect.test_config import GOOD
-from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, version_1
-from tests.unit.standfast.sinks.test_sinks import record
+from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, record, version_1
 
 NOBODY = 65534  # PostgreSQL does not run as root
 Connect = dict[str, Any]

@@ -41,7 +41,7 @@ lock.BEAT = 0.05
 paramiko.Channel.sendall = lambda *_: print("lives", flush=True)
 before.lock_others_out()
 """
-MADE = (".*", "build", "journal", "__pycache__", "tests", "docs")  # what the commands need not
+MADE = (".*", "build", "journal", "tests", "docs")  # what the commands need not
 
 
 @pytest.fixture
