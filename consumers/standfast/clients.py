@@ -40,6 +40,8 @@ IDENTITIES = Path("/etc/standfast/identity")
 OWN, SERVERS = "identity.pem", "ca.crt"  # key and certificate; who signs those of the servers
 SECURING = Path("/etc/standfast/base/current/securing.toml")  # is there while `fab secure` lasts
 
+KNOCK = 0.6  # seconds for a machine to take or refuse a connection: its kernel does that at once
+
 # What each setting of a producer must be for an acknowledgement to mean what the ledger says.
 SAFE = {
     "acks": ({"all", "-1"}, "an acknowledged record may lie on one machine only"),
@@ -180,7 +182,8 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
     """A ZooKeeper client, not started; `timeout` is its session time-out in seconds.
 
     A steadfast one connects again for ever, at most half a second apart (kazoo's own pauses grow to
-    an hour), and tries the servers in their order.
+    an hour), and tries the servers in their order. A dead machine holds it up for KNOCK seconds,
+    not for a whole session.
     """
     from kazoo.client import KazooClient
     from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE
@@ -190,7 +193,7 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
     return KazooClient(
         hosts=",".join(hosts),
         timeout=timeout,
-        handler=_handler(secured) if secured else None,
+        handler=_handler(secured, KNOCK if steadfast else None),
         # By default everybody may change what is made.
         default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if secured else None,
         logger=log("zookeeper"),
@@ -199,14 +202,15 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
     )
 
 
-def _handler(folder: Path) -> Any:
+def _handler(folder: Path | None, knock: float | None) -> Any:
     """Connects kazoo as everybody here connects: by itself it believes the system's authorities."""
     from kazoo.handlers.threading import SequentialThreadingHandler
 
     class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
         def create_connection(self, address: tuple[str, int], timeout: float, **_: Any) -> Any:
-            sock: Any = _connection(f"{address[0]}:{address[1]}", timeout, folder)
-            sock.do_handshake()
+            sock: Any = _connection(f"{address[0]}:{address[1]}", timeout, folder, knock=knock)
+            if folder:
+                sock.do_handshake()
             return sock
 
     return Handler()
@@ -222,18 +226,22 @@ def connection(address: str, timeout: float, anybody: bool = False) -> socket.so
 
 
 def _connection(
-    address: str, timeout: float, folder: Path | None, anybody: bool = False
+    address: str,
+    timeout: float,
+    folder: Path | None,
+    anybody: bool = False,
+    knock: float | None = None,
 ) -> socket.socket:
     import socket
 
     host, _, port = address.rpartition(":")
     context = _context(folder, anybody) if folder else None
     until = time.monotonic() + timeout
-    sock = socket.create_connection((host, int(port)), timeout=timeout)
-    if context is None:
-        return sock
+    sock = socket.create_connection((host, int(port)), timeout=knock or timeout)
     sock.settimeout(max(0.001, until - time.monotonic()))  # the handshake counts as well
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    if context is None:
+        return sock
     return context.wrap_socket(sock, server_hostname=host, do_handshake_on_connect=False)
 
 
