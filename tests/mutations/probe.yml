@@ -43,8 +43,8 @@ consumers/standfast/probe/stuck_copies.py:
   tests: [standfast/probe/test_stuck_copies]
   without:
     - why: A broker is ended for its copies only where all the others say that they stand still.
-      text: return set.intersection(*(behind(me, one) for one in told))
-      becomes: return set.union(*(behind(me, one) for one in told))
+      text: found & told
+      becomes: found | told
     - why: It is ended once, not again and again.
       text: if self._saying.now("end", "ended")
       becomes: if True

@@ -12,6 +12,8 @@ import struct
 import subprocess
 import time
 from collections.abc import Mapping
+from contextlib import suppress
+from functools import lru_cache
 from typing import TYPE_CHECKING, cast
 
 from standfast import clients
@@ -72,10 +74,16 @@ def ends(folder: Path) -> dict[str, float]:
     """When the certificate of each identity ends, in Unix seconds, by its name."""
     found: dict[str, float] = {}
     for path in sorted(folder.glob(f"*/{clients.OWN}")):
-        look = ["openssl", "x509", "-noout", "-enddate", "-in", str(path)]
-        if said := subprocess.run(look, capture_output=True, text=True, timeout=ANSWER).stdout:
-            found[path.parent.name] = ssl.cert_time_to_seconds(said.strip().partition("=")[2])
+        with suppress(OSError, ValueError):  # it holds no certificate
+            found[path.parent.name] = _end(path.read_bytes())
     return found
+
+
+@lru_cache(64)  # openssl takes longer to start than all else in a look
+def _end(pem: bytes) -> float:
+    look = ["openssl", "x509", "-noout", "-enddate"]
+    said = subprocess.run(look, input=pem, capture_output=True, timeout=ANSWER).stdout.decode()
+    return ssl.cert_time_to_seconds(said.strip().partition("=")[2])
 
 
 def ending(until: Mapping[str, float]) -> dict[str, int]:
