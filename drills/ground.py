@@ -15,7 +15,6 @@ import connect
 from cluster.model import Cluster
 from drills import hosts, power
 from drills.outside import outside
-from drills.seen import Brokers
 from drills.stream import Stream
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from lab import badsector, memory
@@ -170,21 +169,9 @@ class Ground:
 
     # --- waits: one sentence each, and a deadline ---
 
-    def in_sync(self, seconds: float = LONG) -> Brokers:
+    def in_sync(self, seconds: float = LONG) -> None:
         """Wait until every broker is there and every replica in sync, whoever leads."""
-
-        def look() -> Brokers:
-            brokers = self.stream.seen.brokers()
-            missing = set(self.cluster.hosts) - set(brokers.alive)
-            behind = {name: n for name, n in brokers.lagging.items() if n}
-            if missing or behind or brokers.offline:
-                raise NotYet(
-                    f"brokers missing: {sorted(missing)}, replicas not in sync: {behind}, "
-                    f"partitions without a leader: {brokers.offline}"
-                )
-            return brokers
-
-        return wait_until(look, seconds, "every replica to be in sync", every=0.5)
+        self.stream.in_sync(seconds)
 
     def min_isr(self, seconds: float = LONG) -> None:
         """Wait until no guardian's last stand is in force any more."""

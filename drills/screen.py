@@ -161,10 +161,10 @@ class _View:
             return Text("")
         if name not in brokers.alive:
             return Text("gone", "bold red")
-        words = f"leads {brokers.leads.get(name, 0)} partitions"
+        words = f"leads {brokers.leads(name)} partitions"
         if brokers.controller == name:
             words += ", controller"
-        behind = brokers.lagging.get(name, 0)
+        behind = brokers.lagging(name)
         return (
             Text(f"{words}, {behind} replicas not in sync", "yellow")
             if behind

@@ -1,15 +1,24 @@
-"""What the cluster says of itself over Kafka's own protocol: brokers, leaders, groups."""
+"""Brokers, leaders and groups, as a drill watches them.
+
+A drill asks several times a second, so its clients stay connected. It reads and judges the answers
+as `fab status` and the roll's gates do: by cluster.observed and cluster.health.
+"""
 
 from __future__ import annotations
 
 import logging
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import connect
+from cluster.health import servers as health
 from cluster.model import Cluster
-from cluster.observed.snapshot import LAST_STAND
+from cluster.observed import snapshot
+from cluster.observed.seen import TopicsSeen
+from cluster.words import Places, listed
+from standfast.servers.ask_kafka import placed, words
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer
@@ -28,19 +37,29 @@ def java_hash(text: str) -> int:
 
 @dataclass(frozen=True)
 class Brokers:
-    """One answer to a Metadata request; machines by name."""
+    """One answer to a Metadata request; machines by name. `ids` has every broker's number."""
 
+    ids: Mapping[str, int] = field(default_factory=dict)
     alive: tuple[str, ...] = ()
     controller: str | None = None
-    leads: dict[str, int] = field(default_factory=dict)  # partitions that each machine leads
-    lagging: dict[str, int] = field(default_factory=dict)  # replicas not in sync, by machine
-    offline: int = 0  # partitions without a leader, and topics that are not known yet
-    astray: int = 0  # partitions that another than their preferred replica leads
+    topics: TopicsSeen = field(default_factory=TopicsSeen)
 
-    @property
-    def whole(self) -> bool:
-        """Every replica of every partition in sync, and the preferred one leading."""
-        return not self.offline and not self.astray and not any(self.lagging.values())
+    def leads(self, host: str) -> int:
+        """How many partitions a host leads."""
+        return _count(health.partitions(self.topics, lambda _, p: p.leader == self.ids[host]))
+
+    def lagging(self, host: str) -> int:
+        """How many of a host's replicas are not in sync."""
+        return _count(health.partitions(self.topics, lambda _, p: self.ids[host] in p.behind))
+
+    def lacks(self, but: str = "") -> list[str]:
+        """Why not every broker is there with all its replicas in sync; `but` does not count."""
+        missing = [f"no broker on {host}" for host in self.ids if host not in (*self.alive, but)]
+        return missing + [str(f) for f in health.whole(self.topics, [self.ids[but]] if but else [])]
+
+
+def _count(found: Places) -> int:
+    return sum(map(len, found.values()))
 
 
 class Seen:
@@ -64,42 +83,25 @@ class Seen:
         try:
             found = self._admin.list_topics(timeout=QUICK)
         except KafkaException as error:
-            raise OSError(f"kafka: {error.args[0].str()}") from None
-        leads = dict.fromkeys(self._names.values(), 0)
-        lagging = dict(leads)
-        # A broker that has just started may not know all topics yet, or not their partitions.
-        offline = sum(topic not in found.topics for topic in (*self._cluster.topics, OFFSETS))
-        astray = 0
-        for topic in found.topics.values():
-            offline += topic.error is not None
-            for partition in topic.partitions.values():
-                if partition.leader in self._names:
-                    leads[self._names[partition.leader]] += 1
-                else:
-                    offline += 1
-                astray += partition.leader != partition.replicas[0]
-                for broker in set(partition.replicas) - set(partition.isrs):
-                    if broker in self._names:
-                        lagging[self._names[broker]] += 1
-        alive = tuple(name for number, name in self._names.items() if number in found.brokers)
-        return Brokers(alive, self._names.get(found.controller_id), leads, lagging, offline, astray)
+            raise OSError(f"kafka: {words(error)}") from None
+        topics = snapshot.topics({"topics": placed(found.topics)})
+        # A broker that has just started may not know all topics yet.
+        if unknown := {*self._cluster.topics, OFFSETS}.difference(found.topics):
+            topics = replace(topics, complaint=f"not known yet: {listed(sorted(unknown))}")
+        ids = {name: number for number, name in self._names.items()}
+        alive = tuple(name for name, number in ids.items() if number in found.brokers)
+        return Brokers(ids, alive, self._names.get(found.controller_id), topics)
 
     def last_stand(self) -> bool:
         """Whether the guardians' record says that one broker takes writes alone."""
-        return LAST_STAND in connect.registry(self._cluster)
+        return snapshot.LAST_STAND in connect.registry(self._cluster)
 
     def coordinator(self, group: str) -> str:
         """The machine that coordinates a group; "" where its partition has no leader."""
-        from confluent_kafka import KafkaException
-
-        try:
-            found = self._admin.list_topics(OFFSETS, timeout=QUICK)
-        except KafkaException as error:
-            raise OSError(f"kafka: {error.args[0].str()}") from None
-        partitions = found.topics[OFFSETS].partitions
-        if not partitions:
+        offsets = self.brokers().topics.topics.get(OFFSETS)
+        if offsets is None:
             return ""
-        leader = partitions[java_hash(group) % len(partitions)].leader
+        leader = offsets.partitions[java_hash(group) % len(offsets.partitions)].leader
         return self._names.get(leader, "")
 
     def holders(self, group: str, topic: str) -> dict[str, list[int]]:
@@ -136,7 +138,7 @@ class Seen:
         try:
             answer = self._groups[group].committed(wanted, timeout=QUICK)
         except KafkaException as error:
-            raise OSError(f"kafka: positions of {group}: {error.args[0].str()}") from None
+            raise OSError(f"kafka: positions of {group}: {words(error)}") from None
         for p in answer:
             if p.error is not None:
                 raise OSError(f"kafka: position of {group} in {topic}/{p.partition}: {p.error}")

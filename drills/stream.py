@@ -3,7 +3,7 @@
 with Stream(cluster, folder) as stream:
     with stream.fault("kill -9 of kafka on kafka1"):
         hosts.signal("kafka1", "kafka.service")
-        wait_until(lambda: stream.seen.brokers().whole, 60, "every replica to be in sync")
+        stream.healthy()
     stream.stop()
     assert stream.result().good
 """
@@ -17,15 +17,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from asking import ask
 from cluster.files.layout import COLLECTOR
+from cluster.health import servers as health
 from cluster.model import Cluster, Collector
-from cluster.observed import snapshot
 from drills import hosts
 from drills.history import pause
 from drills.load import Load
 from drills.result import Fault, InSink, Result, in_sink
-from drills.seen import Seen
+from drills.seen import Brokers, Seen
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfast.feed.ledger import Ledger, read_ledger
 from standfast.supervision import turns
@@ -91,6 +90,16 @@ class Stream(Load):
         self.flows(max(1.0, deadline - time.monotonic()))
         self.caught_up(max(1.0, deadline - time.monotonic()))
 
+    def in_sync(self, seconds: float = LONG) -> None:
+        """Wait until every broker is there and every replica in sync, whoever leads."""
+        wait_until(self._in_sync, seconds, "every replica to be in sync", every=0.5)
+
+    def _in_sync(self) -> Brokers:
+        brokers = self.seen.brokers()
+        if lacks := brokers.lacks():
+            raise NotYet(lacks[0])
+        return brokers
+
     def whole(self, seconds: float = LONG, elect: bool = False) -> None:
         """Wait until every broker is there, every replica in sync, every leader the preferred.
 
@@ -98,16 +107,11 @@ class Stream(Load):
         """
 
         def look() -> bool:
-            brokers = self.seen.brokers()
-            missing = set(self.cluster.hosts) - set(brokers.alive)
-            if missing or not brokers.whole:
-                behind = {name: n for name, n in brokers.lagging.items() if n}
-                if elect and brokers.astray and not (missing or behind):
-                    elect_preferred(self.cluster, snapshot.topics(ask.topics(self.cluster)))
-                raise NotYet(
-                    f"brokers missing: {sorted(missing)}, replicas not in sync: {behind}, "
-                    f"partitions led by another than the preferred: {brokers.astray}"
-                )
+            topics = self._in_sync().topics
+            if astray := health.preferred(topics):
+                if elect:
+                    elect_preferred(self.cluster, topics)
+                raise NotYet(str(astray[0]))
             return True
 
         what = "every replica to be in sync and every preferred one to lead"

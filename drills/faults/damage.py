@@ -187,9 +187,7 @@ def last_resort(it: Ground) -> list[str]:
         for service, state in zip(("zookeeper", "kafka"), found, strict=False):
             if state == "active":
                 continue
-            brokers = it.stream.seen.brokers()
-            others = {name: n for name, n in brokers.lagging.items() if n and name != host}
-            if service == "kafka" and (others or brokers.offline):
+            if service == "kafka" and it.stream.seen.brokers().lacks(but=host):
                 done.append(f"{host}: {service} is {state}, and the others are not whole: left")
                 continue
             if service == "zookeeper" and not it.zookeeper_leader():
@@ -199,8 +197,8 @@ def last_resort(it: Ground) -> list[str]:
             it.run(host, f"systemctl stop {service}; rm -rf {gone}; systemctl start {service}", 120)
             done.append(f"{host}: {service} was {state}: its files were taken away by hand")
     brokers = it.stream.seen.brokers()
-    for host, behind in brokers.lagging.items():
-        if behind and host in brokers.alive:
+    for host in brokers.alive:
+        if behind := brokers.lagging(host):
             # A fetcher that gave a partition up takes it up again in a new process.
             it.run(host, "systemctl kill -s KILL kafka")
             done.append(f"{host}: {behind} replicas did not catch up: its broker was killed")

@@ -73,16 +73,22 @@ def topics(bootstrap: Sequence[str], until: float | None = None) -> Answer:
         "grants": [astuple(grant) for grant in allowed],
         "quotas": [astuple(quota) for quota in limited],
         "passwords": known,
-        "topics": {
-            name: {
-                "partitions": [
-                    [p.leader, list(p.replicas), list(p.isrs)]
-                    for _, p in sorted(topic.partitions.items())
-                ],
-                **settings.get(name, {"settings": {}, "own": {}}),
-            }
-            for name, topic in sorted(found.items())
-        },
+        "topics": {name: {**of, **settings.get(name, {})} for name, of in placed(found).items()},
+    }
+
+
+def placed(found: Mapping[str, Any]) -> dict[str, Answer]:
+    """The topics of the library's metadata as `topics` has them, without their settings."""
+    return {
+        name: {
+            "partitions": [
+                [p.leader, list(p.replicas), list(p.isrs)]
+                for _, p in sorted(topic.partitions.items())
+            ],
+            "settings": {},
+            "own": {},
+        }
+        for name, topic in sorted(found.items())
     }
 
 
