@@ -109,8 +109,8 @@ def fetch(archive: str, lock: Lock, cache: Path, pins: Path = HERE) -> Path:
     """A folder with exactly the locked jars of `archive` ("kafka" or "zookeeper"), whose pom lies
     in `pins`.
 
-    Taken from `cache` where it has them all; else Maven fetches them. Raises BuildError that
-    names the first jar that differs or is missing.
+    Taken from `cache` or from Maven's own folder, where that has them all; else Maven fetches them.
+    Raises BuildError that names the first jar that differs or is missing.
     """
     folder = cache / "jars" / archive
     wanted = lock.get(archive, {})
@@ -118,12 +118,13 @@ def fetch(archive: str, lock: Lock, cache: Path, pins: Path = HERE) -> Path:
         return folder
     with tempfile.TemporaryDirectory(dir=_made(cache), prefix="maven-") as temp:
         pom, found = Path(temp) / "pom.xml", _made(Path(temp) / "jars")
-        pom.write_text((pins / f"{archive}.pom.xml").read_text().replace("</project>", _BAR))
-        if BARRED not in (said := _maven(pom, f"{PLUGIN}:list").stdout):
-            raise BuildError("mvn", _reason(said, archive))
-        for jar in wanted.values():
-            if (path := REPOSITORY / jar.folder / jar.name).exists():
-                shutil.copy(path, found)
+        paths = [REPOSITORY / jar.folder / jar.name for jar in wanted.values()]
+        if not all(path.exists() for path in paths):
+            pom.write_text((pins / f"{archive}.pom.xml").read_text().replace("</project>", _BAR))
+            if BARRED not in (said := _maven(pom, f"{PLUGIN}:list").stdout):
+                raise BuildError("mvn", _reason(said, archive))
+        for path in filter(Path.exists, paths):
+            shutil.copy(path, found)
         if problems := differences(archive, wanted, _hashes(found), pins):
             more = f" (and {len(problems) - 1} more like this)" if len(problems) > 1 else ""
             raise BuildError(problems[0].place, problems[0].what + more)
@@ -198,6 +199,7 @@ def _maven(pom: Path, *words: str) -> subprocess.CompletedProcess[str]:
             stderr=subprocess.STDOUT,
             text=True,
             timeout=MAVEN_SECONDS,
+            env={"MAVEN_OPTS": "-XX:TieredStopAtLevel=1", **os.environ},  # it lives for seconds
         )
     except FileNotFoundError:
         raise BuildError(

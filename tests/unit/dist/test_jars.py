@@ -44,17 +44,30 @@ def test_only_what_is_locked_is_taken_and_only_where_no_plugin_ran(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     jar = replace(ZSTD, sha256=hashlib.sha256(b"").hexdigest())
-    for folder in (tmp_path / "m2" / jar.folder, tmp_path / "jars/kafka"):
-        folder.mkdir(parents=True)
+    lock, mavens = {"kafka": {jar.name: jar}}, tmp_path / "m2" / jar.folder
+    said = iter(["", f"[ERROR] Could not find artifact standfast:{jars.BARRED}:jar:1"])
+
+    def bring(folder: Path) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
         (folder / jar.name).touch()
         (folder / "evil.jar").touch()
-    said = iter(["", f"[ERROR] Could not find artifact standfast:{jars.BARRED}:jar:1"])
+
+    def maven(*_: object) -> SimpleNamespace:
+        bring(mavens)
+        return SimpleNamespace(stdout=next(said))
+
+    bring(tmp_path / "jars/kafka")
     monkeypatch.setattr(jars, "REPOSITORY", tmp_path / "m2")
-    monkeypatch.setattr(jars, "_maven", lambda *_: SimpleNamespace(stdout=next(said)))
+    monkeypatch.setattr(jars, "_maven", maven)
     with pytest.raises(BuildError, match="could not fetch"):
-        jars.fetch("kafka", {"kafka": {jar.name: jar}}, tmp_path)
-    taken = jars.fetch("kafka", {"kafka": {jar.name: jar}}, tmp_path)
-    assert [path.name for path in taken.iterdir()] == [jar.name]
+        jars.fetch("kafka", lock, tmp_path)
+    (mavens / jar.name).unlink()
+    assert [path.name for path in jars.fetch("kafka", lock, tmp_path).iterdir()] == [jar.name]
+    # Maven has no third answer: what its folder has is taken without it, and checked all the same.
+    assert (jars.fetch("kafka", lock, tmp_path / "another") / jar.name).exists()
+    (mavens / jar.name).write_text("changed")
+    with pytest.raises(BuildError, match="differs from"):
+        jars.fetch("kafka", lock, tmp_path / "a third")
 
 
 def test_a_lock_is_read_as_it_was_written(tmp_path: Path) -> None:
