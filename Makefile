@@ -25,7 +25,7 @@ tools: # what apt installs; only asked for where something is missing
 .venv/.whole: requirements.lock consumers/pyproject.toml
 	@echo "standfast: installing the pinned Python packages into .venv"
 	@$(PYTHON) -m venv .venv
-	@$(VENV)pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock
+	@$(VENV)pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r requirements.lock
 	@$(VENV)pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e consumers
 	@touch $@
 
@@ -33,7 +33,7 @@ dist: setup ## build the Kafka, ZooKeeper and Python archives (pinned by checksu
 	@$(VENV)python -m dist
 
 lab-up: setup build/lab/postgresql.password ## three hosts, two witnesses and a database on this machine
-	@$(VENV)python -m lab up
+	@$(VENV)python -m lab up $(if $(BARE),--bare $(BARE))
 
 build/lab/postgresql.password:
 	@mkdir -p $(@D) && umask 077 && openssl rand -hex 16 > $@
@@ -59,9 +59,10 @@ demo: setup build/lab/postgresql.password ## bring the lab up, deploy, stream, b
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
 
+# Six hosts would install the same Java for a minute: the hardened one and the database's do it for all.
 test: setup ## everything: lint, unit tests, and the real thing on a new lab
 	@$(VENV)python -m lab down
-	@$(MAKE) --no-print-directory -j --output-sync lint unit servers lab-alone
+	@$(MAKE) --no-print-directory -j --output-sync lint unit servers lab-alone BARE="kafka2 db1"
 	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 	@$(VENV)python -m lab down
 
@@ -151,4 +152,4 @@ bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
 	@$(VENV)python -m bench.rest
 
 clean: lab-down ## remove what was built, the caches too
-	rm -rf build .venv
+	rm -rf build .venv /var/cache/standfast

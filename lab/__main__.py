@@ -51,6 +51,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         command = commands.add_parser(name, help=text, description=text)
         if name == "up":
             command.add_argument("--suite", help=f"{' or '.join(SUITES)} (default: $SUITE)")
+            others = "only these hosts begin bare; the others have Java and Python (default: all)"
+            command.add_argument("--bare", nargs="+", default=(), metavar="HOST", help=others)
         elif name in ("save", "restore"):
             command.add_argument("name", nargs="?", default="deployed", help="default: deployed")
         elif name == "status":
@@ -98,7 +100,7 @@ def _run(options: argparse.Namespace) -> int:
     )
     began = time.monotonic()
     if options.command == "up":
-        lab.up(options.suite)
+        lab.up(options.suite, options.bare)
     elif options.command in ("save", "restore"):
         getattr(lab, options.command)(options.name)
     elif options.command in ("kill", "cut"):

@@ -161,7 +161,7 @@ def start(plan: Plan, host: str, base: Path) -> None:
         "PATH": os.environ.get("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
         "IMAGE": str(plan.disk_of(host)),
         "MOUNTS": str(mounts),
-        "LOWER": f"{base}:{packages.layer(plan)}",
+        "LOWER": packages.layers(plan, host, base),
         "SEED": str(ssh.seed(plan, plan.machine(host))),
         "LOGIN": USER,
         # The same control groups inside on every machine, and net.* of /proc/sys to be set.

@@ -1,4 +1,4 @@
-"""The bare file system that all hosts start from, built once a suite and kept in build/cache."""
+"""The bare file system that all hosts start from, built once a suite and kept in the cache."""
 
 import fcntl
 import hashlib
@@ -168,7 +168,7 @@ def base(suite: str, control_group: Path, say: Callable[[str], None]) -> Path:
     folder = CACHE / f"base-{suite}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
     if folder.exists():
         return folder
-    with alone(CACHE, "build/cache", say, wait=True) as lock:
+    with alone(CACHE, str(CACHE), say, wait=True) as lock:
         if folder.exists():
             return folder
         say(f"building the base image of {suite} (once; about 40 s)")

@@ -43,18 +43,22 @@ class Lab:
 
     # --- the whole lab ---
 
-    def up(self, suite: str | None = None) -> None:
+    def up(self, suite: str | None = None, bare: Sequence[str] = ()) -> None:
         """Bring every host up, bare if it is new; hosts that run are left alone.
 
         `suite` is one of image.SUITES (default: $SUITE, then what the hosts are, then the first).
+        Where `bare` names hosts, the other new ones begin with Java and Python installed.
         """
         require.everything(self.plan)
         wanted = suite or os.environ.get("SUITE")
         if wanted not in (None, *image.SUITES):
             raise Usage("SUITE", f"must be {' or '.join(image.SUITES)}, is {wanted!r}")
+        kept_bare = [self.plan.machine(name) for name in bare] or self.plan.machines
         with self._alone():
             self._own_folder()
             base = self._base(wanted)
+            for machine in set(self.plan.machines).difference(kept_bare):
+                self._furnish(machine.name, base)
             ssh.prepare(self.plan)
             ssh.sockets(self.plan).mkdir(parents=True, exist_ok=True)
             network.build(self.plan)
@@ -164,6 +168,7 @@ class Lab:
             if hosts.init(self.plan, name) is not None:
                 self.kill(name)
             self.plan.disk_of(name).unlink(missing_ok=True)
+            self.plan.layer_of(name).unlink(missing_ok=True)
             known = ssh.known_hosts(self.plan)
             before = known.read_text()
             ssh.forget(self.plan, name)
@@ -238,6 +243,13 @@ class Lab:
         packages.lay(self.plan, image.suite_of(base))
         record.write_text(f"{base}\n")
         return base
+
+    def _furnish(self, name: str, base: Path) -> None:
+        """Give a host that has no disk yet the layer with Java and Python."""
+        link = self.plan.layer_of(name)
+        if not self.plan.disk_of(name).exists() and not link.is_symlink():
+            link.parent.mkdir(exist_ok=True)
+            link.symlink_to(packages.installed(base, self.say))
 
     def _recorded_base(self) -> Path:
         base = Path((self.plan.folder / "base").read_text().strip())

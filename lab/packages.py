@@ -1,16 +1,32 @@
-"""Packages that hosts downloaded once, kept in build/cache so that new hosts need not again.
+"""Debian's packages, kept in the cache so that new hosts need not fetch or install them again.
 
-They reach a host as the lowest layer of its file system, in apt's own cache, where apt checks
-them against the archive's checksums as it does any other. Nothing of them is installed.
+What hosts downloaded once is the lowest layer of a host's file system. It lies in apt's own cache,
+where apt checks it against the archive's checksums. Nothing of it is installed.
+
+A host that need not be bare has one more layer, in which Java and Python are installed.
 """
 
 import os
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 
+from cluster.releases import RELEASES
+from lab import image
 from lab.plan import CACHE, Plan
+from lab.shell import run
 
 ARCHIVES = Path("var/cache/apt/archives")
+# In a mount namespace of its own: $0 is the base image, $1 an empty folder, the rest are packages.
+INSTALL = """
+  cd "$1"; shift; mkdir upper work root
+  mount -t overlay lab -o "lowerdir=$0,upperdir=$PWD/upper,workdir=$PWD/work" root
+  mount -t proc proc root/proc; mount --bind /dev root/dev
+  export DEBIAN_FRONTEND=noninteractive
+  chroot root apt-get -qq update
+  chroot root apt-get -qq install --no-install-recommends -o DPkg::Options::=--force-unsafe-io "$@"
+  chroot root apt-get clean
+"""
 
 
 def cache_of(suite: str) -> Path:
@@ -48,3 +64,25 @@ def keep(suite: str, roots: list[Path]) -> None:
             unfinished = cache / f"{path.name}.unfinished"
             shutil.copyfile(path, unfinished)
             unfinished.rename(kept)
+
+
+def installed(base: Path, say: Callable[[str], None]) -> Path:
+    """The layer with Java and Python for a base image, built now if it is not there yet."""
+    folder = base.with_name(f"{base.name}.java")
+    with image.alone(CACHE, str(CACHE), say, wait=True) as lock:
+        if not folder.exists():
+            say("installing Java and Python into a layer (once; about 20 s)")
+            shutil.rmtree(new := base.with_name(f"{folder.name}.unfinished"), ignore_errors=True)
+            new.mkdir()
+            names = (RELEASES[image.suite_of(base)].java, "python3")
+            command = ("unshare", "--mount", "sh", "-ec", INSTALL, base, new, *names)
+            run(*command, place="the layer with Java", seconds=900, pass_fds=[lock])
+            (new / "upper").rename(folder)
+            shutil.rmtree(new)
+    return folder
+
+
+def layers(plan: Plan, host: str, base: Path) -> str:
+    """What lies below a host's disk, the highest first, as an overlay's `lowerdir` has it."""
+    own = [plan.layer_of(host).readlink()] if plan.layer_of(host).is_symlink() else []
+    return ":".join(map(str, (*own, base, layer(plan))))

@@ -12,7 +12,7 @@ from cluster.sizes import parse_size
 from lab.shell import Usage
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-CACHE = REPOSITORY / "build" / "cache"
+CACHE = Path("/var/cache/standfast")  # images and packages: every checkout uses the same
 USER = "ops"
 DEFAULT_DISK = "4GB"
 RESERVED = ("lab", "image", "ssh", "forwarding", "bridge", "uplink", "lo", "all", "default")
@@ -85,6 +85,10 @@ class Plan:
 
     def disk_of(self, host: str) -> Path:
         return self.folder / "disks" / f"{host}.img"
+
+    def layer_of(self, host: str) -> Path:
+        """A link to what a host that did not begin bare has above the base image."""
+        return self.disk_of(host).with_suffix(".layer")
 
     def console_of(self, host: str) -> Path:
         return self.folder / f"{host}.console.log"
