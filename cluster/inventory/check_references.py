@@ -18,9 +18,9 @@ TOPIC_NAME = re.compile(r"[A-Za-z0-9._-]{1,249}")
 UNIT_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
 # systemd takes some signs before a program's name for itself: + is root.
 PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
-RESERVED = ("alert", "base", "feed", "firewall", "guardian", "host", "identity", "kafka",
-            "metrics", "monitoring", "operator", "postgresql", "probe", "root", "standfast",
-            "topics", "zookeeper")  # fmt: skip
+RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host", "identity",
+            "kafka", "machine", "metrics", "monitoring", "operator", "packages", "postgresql",
+            "probe", "root", "standfast", "topics", "zookeeper")  # fmt: skip
 # What a consumer's folder already holds, or will.
 RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")
 
