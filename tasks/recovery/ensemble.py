@@ -116,7 +116,7 @@ def serving(cluster: Cluster) -> list[str]:
     answers = connect.each(cluster.voters, mode)
     if found := [at for at in answers.values() if isinstance(at, str) and at]:
         return found
-    raise NoQuorum([name for name in cluster.hosts if answers[name] == ""])
+    raise NoQuorum([name for name in cluster.hosts if answers.get(name) == ""])
 
 
 def until(there: Callable[[], str], seconds: float, what: str) -> None:
