@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -63,6 +64,15 @@ class Load:
         self._process: subprocess.Popen[str] | None = None
         self._began = now()
         self._reading = threading.Lock()
+
+    def thin(self) -> None:
+        """From the next start on, send the same records in one batch a second for each partition.
+
+        The brokers flush and copy each batch, and each collector commits it: the lab's usual five
+        take a third of two cores. A pause is then known to a second only.
+        """
+        path = self.folder / "producer.properties"
+        path.write_text(re.sub(r"(?m)^linger\.ms=.*", "linger.ms=1000", path.read_text()))
 
     def start(self, resume: bool = False, seconds: float = LONG) -> None:
         """Begin, or go on after a kill; returns when the first record is acknowledged."""

@@ -136,8 +136,9 @@ def _in_turn(it: Ground, kind: str, targets: list[str], end: End, gap: float) ->
             it.flows()
             entry.until = now()
             it.stream.caught_up()  # the consumers' takeover is not to meet the next death
-        if number < len(targets):
-            time.sleep(gap)  # the fault: so long nothing else happens
+            following = time.monotonic() + gap
+        if number < len(targets):  # the fault: so long nothing else happens
+            time.sleep(max(0.0, following - time.monotonic()))
 
 
 def _lights_out(

@@ -37,6 +37,7 @@ def stream(
     """A load; afterwards the lab is whole, whatever a test left."""
     folder = tmp_path_factory.mktemp("last-stand")
     with Stream(cluster, folder, rate=100, name="last-stand") as running:
+        running.thin()
         running.start()
         running.healthy()
         try:

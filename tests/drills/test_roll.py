@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -19,7 +19,6 @@ import connect
 from asking import ask
 from cluster.model import Cluster
 from cluster.roll import commands
-from cluster.words import listed
 from drills import hosts
 from drills.deploys import deploy
 from drills.fab import Done, Running, roll
@@ -43,10 +42,12 @@ pytestmark = pytest.mark.usefixtures("deployed")
 
 
 @contextmanager
-def flowing(cluster: Cluster, name: str, rate: float) -> Iterator[Stream]:
+def flowing(cluster: Cluster, name: str, rate: float, thin: bool = False) -> Iterator[Stream]:
     """A stream while the block runs; at its end every record is looked for."""
     folder = connect.ROOT / "build" / "drills" / time.strftime(f"{name}-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name=name, rate=rate) as stream:
+        if thin:
+            stream.thin()
         stream.start()
         stream.healthy()
         yield stream
@@ -81,21 +82,14 @@ def _host(line: str) -> str:
     return found[1]
 
 
-def _rolled(
-    cluster: Cluster, changed: Path, stream: Stream, figure: Figure, voters: Collection[str] = ()
-) -> None:
-    """One setting of the brokers over every host, and one of ZooKeeper over every voter, or these
-    `voters` alone.
-    """
-    before = processes(cluster)
+def _rolled(cluster: Cluster, changed: Path, stream: Stream, *services: str) -> dict[str, Done]:
+    """Stage a change, and roll these services over every machine, each as a fault of the stream."""
+    before, done = processes(cluster), {}
     staged(changed)
     assert processes(cluster) == before, "the deploy restarted something"
-    for service, only in (("kafka", "kafka"), ("zookeeper", ",".join(["zookeeper", *voters]))):
-        what = f"roll of {service}{f' on {listed(voters)}' if voters and service != only else ''}"
-        with stream.fault(what):
-            done = went_well(roll(changed, "--only", only))
-        figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-        figure(f"{what}: the whole", done.seconds, WHOLE)
+    for service in services:
+        with stream.fault(f"roll of {service}"):
+            done[service] = went_well(roll(changed, "--only", service))
     after = processes(cluster)
     for host, found in before.items():
         now = after[host]
@@ -103,30 +97,25 @@ def _rolled(
         rolled = {
             n for n, u in found.items() if now[n].pid != u.pid and now[n].restarts <= u.restarts
         }
-        expected = {"kafka.service"} & set(found)
-        if not voters or host in voters:
-            expected.add("zookeeper.service")
-        assert rolled == expected, f"{host}: only what is stale is restarted"
-    left = went_well(roll(changed, *(["--only", "kafka"] if voters else [])))
-    assert "nothing to roll" in left.text
+        expected = {f"{service}.service" for service in services} & set(found)
+        assert rolled == expected, f"{host}: only what is stale and chosen is restarted"
+    assert "nothing to roll" in went_well(roll(changed, "--only", ",".join(services))).text
+    return done
 
 
 def test_a_good_change_is_rolled_over_every_host_and_a_bad_one_stopped_at_the_first(
     cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
-    """No record is lost by either. The good one restarts every broker and one voter, the bad one a
-    witness's voter: the drills roll all voters, and a bad change of the brokers.
+    """No record is lost by either. The good one restarts every broker, the bad one a voter, twice:
+    the drills roll a good change of the voters, and a bad one of the brokers.
     """
-    good, bad = tmp_path / "good", tmp_path / "bad"
-    good.mkdir()
-    bad.mkdir()
-    change = {"kafka__settings": RESTARTS, "zookeeper__heap": "97M"}
-    changed = inventory_with(cluster, good, **change)
-    never = inventory_with(cluster, bad, **change, zookeeper__settings=NO_VOTER_STARTS)
-    with flowing(cluster, "roll", MUCH) as stream:
-        _rolled(cluster, changed, stream, figure, [next(iter(cluster.hosts))])
-        staged(never)
-        _put_back(cluster, never, "zookeeper", figure)
+    changed = inventory_with(
+        cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__settings=NO_VOTER_STARTS
+    )
+    with flowing(cluster, "roll", LITTLE, thin=True) as stream:
+        done = _rolled(cluster, changed, stream, "kafka")["kafka"]
+        figure("roll of kafka: the whole", done.seconds, WHOLE)
+        _put_back(cluster, changed, "zookeeper", figure)
 
 
 def _put_back(cluster: Cluster, never: Path, service: str, figure: Figure) -> None:
@@ -182,8 +171,10 @@ def test_a_fast_stream_is_not_held_up_by_a_roll(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
 ) -> None:
     changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__heap="97M")
-    with flowing(cluster, "roll-fast", 2000.0) as stream:
-        _rolled(cluster, changed, stream, figure)
+    with flowing(cluster, "roll-fast", 4 * MUCH) as stream:
+        _rolled(cluster, changed, stream, "kafka", "zookeeper")
+        for fault in stream.faults:
+            figure(f"{fault.name}: acknowledgements paused", fault.acknowledged.worst, PAUSE)
 
 
 @pytest.mark.drill

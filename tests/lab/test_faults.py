@@ -19,11 +19,11 @@ import pytest
 import connect
 from cluster.files.layout import PROBE
 from cluster.model import Cluster
-from cluster.roll.commands import tool
+from cluster.roll.commands import sh, tool
 from drills import hosts
 from drills.faults.processes import broken
 from drills.ground import DROPIN
-from drills.hosts import Unit, unit
+from drills.hosts import unit
 from drills.result import Fault, Result
 from drills.stream import Stream
 from drills.wait import LONG, NotYet, Overdue, now, wait_until
@@ -71,18 +71,6 @@ def result(stream: Stream, figure: Figure) -> Result:
     return found
 
 
-def restarted(cluster: Cluster, host: str, name: str, before: Unit) -> Unit:
-    """Wait until systemd runs the service in another process."""
-
-    def again() -> Unit | None:
-        found = unit(cluster, host, name)
-        if found.state != "active" or found.pid in (0, before.pid):
-            raise NotYet(f"{name} is {found.state}, process {found.pid}")
-        return found
-
-    return wait_until(again, SLOW, f"{name} to run again on {host}", every=0.4)
-
-
 def kill(stream: Stream, victims: Mapping[str, str]) -> Fault:
     """kill -9 of a service on each host, at the same moment; wait until all is well again. systemd
     restarted each of them, and exactly once.
@@ -92,7 +80,8 @@ def kill(stream: Stream, victims: Mapping[str, str]) -> Fault:
     names = [f"{name.removesuffix('.service')} on {host}" for host, name in victims.items()]
     with stream.fault(f"kill -9 of {', '.join(names)}"):
         everywhere(victims, lambda host: hosts.signal(stream.cluster, host, victims[host]))
-        everywhere(victims, lambda host: restarted(stream.cluster, host, victims[host], was[host]))
+        for host, name in victims.items():
+            hosts.restarted(stream.cluster, host, name, was[host].pid, SLOW)
         stream.healthy()
     for host, name in victims.items():
         after = unit(stream.cluster, host, name)
@@ -202,62 +191,50 @@ def apart(cluster: Cluster, stream: Stream) -> dict[str, str]:
     }
 
 
-def test_a_process_that_fails_again_and_again_is_started_for_ever(
-    cluster: Cluster, stream: Stream
+def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever(
+    cluster: Cluster, stream: Stream, figure: Figure
 ) -> None:
+    """One of each kind at once. Nobody but its own host ends it, and each start after that fails
+    until it is mended.
+    """
     victims = apart(cluster, stream)
     folder = "/run/systemd/system/{}.d"
 
-    def failing(host: str) -> None:
+    def ill(host: str) -> float:
+        """Returns the seconds from its hang to its first restart."""
         name = victims[host]
-        connect.run(
-            cluster, host, f"sh -c {shlex.quote(broken(name, folder.format(name), joins=False))}"
-        )
-        before = unit(cluster, host, name)
-        hosts.signal(cluster, host, name)
+        connect.run(cluster, host, sh(broken(name, folder.format(name), joins=False)))
+        before, began = unit(cluster, host, name), time.monotonic()
 
-        def often() -> bool:
-            found = unit(cluster, host, name).restarts - before.restarts
-            if found < OFTEN:
+        def started(times: int) -> bool:
+            if (found := unit(cluster, host, name).restarts - before.restarts) < times:
                 raise NotYet(f"{found} times")
             return True
 
-        wait_until(often, SLOW, f"{name} on {host} to be started {OFTEN} times in vain", every=0.5)
+        hosts.signal(cluster, host, name, "STOP")
+        wait_until(lambda: started(1), SLOW, f"the hung {name} on {host} to be ended", every=0.5)
+        took = time.monotonic() - began
+        what = f"{name} on {host} to be started {OFTEN} times in vain"
+        wait_until(lambda: started(OFTEN), SLOW, what, every=1)
+        return took
 
     def mended(host: str) -> None:
-        drop_in = f"{folder.format(victims[host])}/{DROPIN}"
-        connect.run(cluster, host, f"sh -c 'rm -f {drop_in}; systemctl daemon-reload'")
+        drop_in, name = f"{folder.format(victims[host])}/{DROPIN}", victims[host]
+        connect.run(cluster, host, sh(f"rm -f {drop_in}", "systemctl daemon-reload"))
+        connect.run(cluster, host, sh(f"systemctl kill --signal=CONT {name} || true"))
 
-    with stream.fault("a broker, a ZooKeeper and a collector fail again and again"):
+    with stream.fault("a broker, a ZooKeeper and a collector hang, and fail again and again"):
         try:
-            everywhere(victims, failing)
+            took = everywhere(victims, ill)
             stream.flows()
         finally:
             everywhere(victims, mended)
-        stream.healthy()
-
-
-def test_a_hung_process_of_each_kind_is_noticed_and_restarted(
-    cluster: Cluster, stream: Stream, figure: Figure
-) -> None:
-    victims = apart(cluster, stream)
-    before = everywhere(victims, lambda host: unit(cluster, host, victims[host]))
-
-    def hang(host: str) -> float:
-        began = time.monotonic()
-        hosts.signal(cluster, host, victims[host], "STOP")
-        try:
-            restarted(cluster, host, victims[host], before[host])
-        finally:
-            connect.run(cluster, host, f"systemctl kill --signal=CONT {victims[host]}")
-        return time.monotonic() - began
-
-    with stream.fault("a broker, a ZooKeeper and a collector hang"):
-        took = everywhere(victims, hang)
+        for host, name in victims.items():
+            hosts.restarted(cluster, host, name, 0, SLOW)
         stream.healthy()
     for host, name in victims.items():
         target = CONSUMER_HANGS if name.startswith("consumer-") else SERVER_HANGS
-        what = f"SIGSTOP of {name.removesuffix('.service')} on {host}: runs again"
+        what = f"SIGSTOP of {name.removesuffix('.service')} on {host}: is restarted"
         figure(what, took[host], target)
     figure("a broker hangs: acknowledgements paused", stream.faults[-1].acknowledged.worst)
 

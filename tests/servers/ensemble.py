@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from asking import ask
 from cluster.files.layout import DATA, IDENTITIES, SNAPSHOTS, TRANSACTIONS
@@ -86,7 +87,7 @@ class Ensemble:
         """
         home = self.folder / "crypto"
         given = {"cluster": cluster, "etc": home, "artifacts": {"crypto": Artifact(str(home))}}
-        macros = environment().get_template("crypto.j2").make_module(given)
+        macros: Any = environment().get_template("crypto.j2").make_module(given)
         if not home.exists():
             shutil.unpack_archive(crypto_place(platform.machine()), home)
             (home / "current").mkdir()
