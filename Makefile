@@ -140,7 +140,7 @@ bench-growth: dist ## the commands' time and memory by hosts, partitions, topics
 	@$(VENV)python -m bench.growth $(WITH)
 
 bench-intake: dist ## records a second and their latency: TLS, flushing, the feed, settings; best with no lab up
-	@$(VENV)python -m bench.intake
+	@$(VENV)python -m bench.intake $(WITH)
 
 bench-store: dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
 	@$(VENV)python -m bench.store

@@ -84,11 +84,13 @@ def brokers(
     tls: bool = True,
     only: Collection[str] = (),
     java: Collection[str] = (),
+    native: bool = True,
 ) -> Iterator[Brokers]:
     """Run three brokers and one voter; each topic has three copies. Raises Overdue.
 
     `number` (0 to 9) tells clusters apart that run at once. `only`: Standfast gives these settings
-    alone. `java` are further options, with {} for the broker's address.
+    alone. `java` are further options, with {} for the broker's address. `native`: TLS is that of
+    the native crypto provider.
     """
     folder /= f"cluster-{number}"
     whole = local(lab(), number)
@@ -101,7 +103,7 @@ def brokers(
         whole,
         hosts={first.name: first, **{h.name: replace(h, zookeeper_id=None) for h in others}},
         witnesses={},
-        security=Security(folder / "authority") if tls else None,
+        security=Security(folder / "authority", native_crypto=native) if tls else None,
         topics={**whole.topics, **own},
         consumers={"collector": whole.consumers["collector"]},
     )

@@ -1,6 +1,6 @@
 """How long the stream stands still on each rung of the ladder, and in a roll.
 
-    python -m bench.failover [--rounds 4] [--descents 5] [--others 5] [--before COMMIT]
+    python -m bench.failover [--rounds 4] [--descents 5] [--others 5] [--before COMMIT] [--tls]
 
 Each contestant has a lab of three hosts and two witnesses, which is off while another has its turn.
 In a turn it goes down the ladder several times under a stream, and rolls its brokers once.
@@ -52,9 +52,10 @@ def main() -> int:
     parser.add_argument("--descents", type=contest.count, default=5, help="of Standfast, a round")
     parser.add_argument("--others", type=contest.count, default=5, help="those of each other one")
     parser.add_argument("--before", metavar="COMMIT", help="one more contestant")
+    parser.add_argument("--tls", action="store_true", help="only with and without, in one table")
     args = parser.parse_args()
     older = f"commit {args.before}"
-    names = [*([older] if args.before else []), OURS, PLAIN, DEFAULTS]
+    names = [*([older] if args.before else []), OURS, PLAIN, *([] if args.tls else [DEFAULTS])]
     sites = {of: Site(n, witnesses=2, tls=of in (OURS, older)) for n, of in enumerate(names)}
     found: dict[str, Rounds] = defaultdict(dict)
     with ExitStack() as labs:
@@ -68,10 +69,23 @@ def main() -> int:
                     turn.prepare()
                 # With Kafka's defaults a descent takes five minutes.
                 turn.take({OURS: args.descents, DEFAULTS: 1}.get(name, args.others))
-                for rung, rounds in found.items():
-                    if OURS in rounds:
-                        contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
+                publish(found, args.tls)
     return 0
+
+
+def publish(found: Mapping[str, Rounds], tls: bool) -> None:
+    """A table for each rung; or, for `tls`, one in which each rung has a row."""
+    if not tls:
+        for rung, rounds in found.items():
+            if OURS in rounds:
+                contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
+        return
+    rows: Rounds = {}
+    for rung, rounds in found.items():
+        for name, figures in rounds.items():
+            rows[f"{rung}: {name}"] = {"seconds": next(iter(figures.values()))}
+            rows[f"{rung}: {name}"] |= {of: figures[of] for of in (contest.BUSY, contest.STOLEN)}
+    contest.publish("failover-tls", rows, paired=False)
 
 
 def standstill(times: Mapping[int, Iterable[int]], begin: int, end: int) -> float:

@@ -1,9 +1,10 @@
 """Taking in: records a second and their latency, with acks=all and three copies.
 
-    python -m bench.intake [--rounds 5]
+    python -m bench.intake [--rounds 5] [--only small large]
 
-Three clusters run side by side on loopback, and one of them at a time has a load: Standfast's with
-TLS and access rules, Standfast's without, and one with Kafka's own settings.
+Four clusters run side by side on loopback, and one of them at a time has a load: Standfast's with
+TLS and access rules, the same without the native crypto provider, one without TLS, and one with
+Kafka's own settings.
 """
 
 from __future__ import annotations
@@ -39,17 +40,21 @@ BATCHES = {"batch.size": "1000000", "linger.ms": "20"}  # as the feed has them
 FIVE, ONE = ({"max.in.flight.requests.per.connection": number} for number in "51")
 SMALL, LARGE = (600_000, 100), (80_000, 1000)  # records a turn, and the bytes of each
 DEFAULT, PLAIN, TOOL = "Standfast: TLS, flush", "no TLS, flush", "Kafka's producer test"
+CONTESTS = ("small", "large", "steady", "feed-small", "feed-large", "settings")
 Contestants = Mapping[str, Callable[[], Figures]]
 
 
 def main() -> int:
     """Measure and publish. Returns 0; ends with 1 where a contestant fails."""
-    rounds = contest.parser("intake", __doc__).parse_args().rounds
+    parser = contest.parser("intake", __doc__)
+    parser.add_argument("--only", nargs="+", choices=CONTESTS, default=CONTESTS)
+    args = parser.parse_args()
     with (
-        scratch(gigabytes=8 + 5 * rounds) as folder,
+        scratch(gigabytes=9 + 6 * args.rounds) as folder,
         brokers(folder, 0, TOPICS) as tls,
         brokers(folder, 1, TOPICS, tls=False) as plain,
         brokers(folder, 2, {TOPIC: (6, {})}, tls=False, only=WHO_AND_WHERE) as shipped,
+        brokers(folder, 3, {TOPIC: (6, {})}, native=False) as java,
         closing(PerfTest(tls)) as tool,
         closing(PerfTest(tls, "-XX:TieredStopAtLevel=1")) as slow,
     ):
@@ -58,22 +63,26 @@ def main() -> int:
             name: partial(tool.send, to, topic, 100_000, 100, {"batch.size": "2048"})
             for name, to, topic in (
                 ("TLS", tls, UNFLUSHED), ("no TLS", plain, UNFLUSHED), ("Kafka's", shipped, TOPIC),
+                ("TLS by Java", java, TOPIC),
             )
         }  # fmt: skip
         contest.hold(warm, rounds=0, warm_up=3)
-        for name, against, warm_up, contestants in _contests(tool, slow, tls, plain, shipped):
-            found = contest.hold(contestants, rounds, warm_up, partial(settle, folder))
-            contest.publish(f"intake-{name}", found, against)
+        contests = _contests(tool, slow, tls, plain, shipped, java)
+        for name, against, warm_up, contestants in contests:
+            if name in args.only:
+                found = contest.hold(contestants, args.rounds, warm_up, partial(settle, folder))
+                contest.publish(f"intake-{name}", found, against)
     return 0
 
 
 def _contests(
-    tool: PerfTest, slow: PerfTest, tls: Brokers, plain: Brokers, shipped: Brokers
+    tool: PerfTest, slow: PerfTest, tls: Brokers, plain: Brokers, shipped: Brokers, java: Brokers
 ) -> Iterator[tuple[str, str, int, Contestants]]:
     """Each with its name, whom its ratios are of, and its rounds of warming up."""
     profiles = {
         DEFAULT: partial(tool.send, tls, TOPIC),
         PLAIN: partial(tool.send, plain, TOPIC),
+        "TLS by Java's own code, flush": partial(tool.send, java, TOPIC),
         "TLS, no flush": partial(tool.send, tls, UNFLUSHED),
         "Kafka's own: no TLS, no flush": partial(tool.send, shipped, TOPIC),
     }
