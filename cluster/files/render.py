@@ -23,7 +23,7 @@ from cluster.files.unitfile import quoted
 from cluster.model import Cluster, Collector, Host, Machine, Monitor, Script, Stage, Witness
 from cluster.monitoring import agent, rules
 from cluster.security.grants import grants
-from cluster.security.identities import MONITORING
+from cluster.security.identities import MONITORING, subject
 from cluster.security.quotas import quotas
 from cluster.settings import record_size
 from cluster.settings import values as settings
@@ -214,7 +214,8 @@ class _Renderer:
             jars.append(self.jar)
             files += ("agent.yml",)
         if native:
-            jars.append(f"{self.artifacts.crypto.path}/libs/provider.jar")
+            # In front: Java would keep a class-data archive whose jars begin the class path.
+            jars.insert(0, f"{self.artifacts.crypto.path}/libs/provider.jar")
             files += ("java.security",)
         return self.set_of(
             name, name, *files, machine=machine, agent=_agent(name), native=native,
@@ -245,6 +246,7 @@ class _Renderer:
             bootstrap=cluster.bootstrap.split(","),
             brokers=sorted(h.broker_id for h in cluster.hosts.values()),
             topics=[(t, settings.topic_settings(cluster, t)) for t in cluster.all_topics.values()],
+            owner=subject(cluster.name, "kafka") if cluster.stage == Stage.SECURE else "",
             grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
         )  # fmt: skip
         if not passwords:

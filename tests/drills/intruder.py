@@ -18,9 +18,12 @@ from cluster.files.entrances import entrances
 from cluster.model import UNITS, Cluster, Firewall, PostgresqlSink, Security
 from cluster.security.identities import OWN, SERVERS, Identity, application
 from connect import authority
+from standfast import clients
 from tests.verify.strangers import ALERT, BEGINS, SRVR, VERSIONS
 
 PATIENCE = 30.0  # seconds for a server with much else to do to send somebody away
+# To a GET without TLS Go's server answers that it wants TLS, which would look like an open door.
+TRACE = b"TRACE / HTTP/1.0\r\n\r\n"
 # A caller who belongs to the cluster, and who does not, by what they show.
 MEMBER = "a voter's certificate"
 STRANGERS = (
@@ -48,8 +51,8 @@ class Door:
 
 
 def doors(cluster: Cluster, machine: str, places: Collection[Place]) -> list[Door]:
-    """The ports of a machine's broker and voter among the `places` where it listens: the one that
-    others follow a leader at is the leader's alone.
+    """The ports of a machine's broker, voter and node_exporter among the `places` where it listens.
+    Only the leader listens at the port for followers.
     """
     ports, broker, voter = cluster.ports, UNITS["kafka"], UNITS["zookeeper"]
     others = (*STRANGERS, APPLICATION, ELSEWHERE)
@@ -58,6 +61,7 @@ def doors(cluster: Cluster, machine: str, places: Collection[Place]) -> list[Doo
         ports.zookeeper: (voter, SRVR, "Unsuccessful handshake", (*STRANGERS, APPLICATION, OLDER)),
         ports.zookeeper_election: (voter, BEGINS, "Exception reading or writing", others),
         ports.zookeeper_peer: (voter, BEGINS, "Unexpected exception in LearnerHandler", others),
+        ports.metrics: (UNITS["metrics"], TRACE, "TLS handshake error"),
     }
     address = cluster.machines[machine].address
     there = [port for port in kinds if (address, port) in places]
@@ -157,3 +161,17 @@ def sent_away(
         except OSError as error:
             return str(error)
     return "closed" if answer in (b"", ALERT) else ""
+
+
+def open_nodes(cluster: Cluster) -> list[str]:
+    """The nodes of ZooKeeper's tree that others than their owner may change."""
+    client = clients.zookeeper(cluster.zookeeper_connect.split(","))
+    client.start()
+    try:
+        paths = ["/"]
+        for path in paths:
+            paths += [f"{path.rstrip('/')}/{name}" for name in client.get_children(path)]
+        rights = ((path, right) for path in paths for right in client.get_acls(path)[0])
+        return [path for path, of in rights if of.id.scheme == "world" and of.acl_list != ["READ"]]
+    finally:
+        client.stop()

@@ -15,6 +15,7 @@ from cluster.model import Cluster
 from drills.deploys import deploy
 from drills.fab import Running, fab
 from standfast import clients
+from tests.drills.intruder import open_nodes
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, inventory_with
 from tests.lab.test_verify import verify
@@ -76,20 +77,6 @@ def test_a_running_cluster_moves_to_tls_and_loses_no_record(
     assert fab(secure, "secure", "--back").code == 1
     checked, _ = verify(load(secure))
     assert checked.returncode == 0, checked.stdout
-    assert _open_nodes(before) == []
+    assert open_nodes(before) == []
     said = connect.run(before, next(iter(cluster.hosts)), "journalctl -q -o cat -t standfast")
     assert "begins: a move to TLS by root@" in said
-
-
-def _open_nodes(cluster: Cluster) -> list[str]:
-    """The nodes of ZooKeeper's tree that others than their owner may change."""
-    client = clients.zookeeper(cluster.zookeeper_connect.split(","))
-    client.start()
-    try:
-        paths = ["/"]
-        for path in paths:
-            paths += [f"{path.rstrip('/')}/{name}" for name in client.get_children(path)]
-        rights = ((path, right) for path in paths for right in client.get_acls(path)[0])
-        return [path for path, of in rights if of.id.scheme == "world" and of.acl_list != ["READ"]]
-    finally:
-        client.stop()

@@ -97,6 +97,8 @@ def run(args: argparse.Namespace) -> int:
         raise Failure("topics", f"{len(refused)} of these cannot be altered; nothing was changed")
     if args.check:
         return 2 if every else 0
+    if desired.owner:  # first: a deploy that ends before the topics are made comes here again
+        answer(lambda: rights.close_tree(desired), end)
     if desired.passwords:
         rights.give_passwords(admin, args.config.with_name("passwords.toml"), end)
     if changes:

@@ -39,7 +39,8 @@ class Topic:
 @dataclass(frozen=True)
 class Desired:
     """The topics of a file, the brokers' addresses and ids, what applications may do, how much of
-    each broker they get, and which show a password.
+    each broker they get, and which show a password. `owner` is the brokers' subject, who alone may
+    change the top of the tree at the voters `zookeeper`; "" where everybody may.
     """
 
     bootstrap: tuple[str, ...]
@@ -48,6 +49,8 @@ class Desired:
     grants: tuple[Grant, ...] = ()
     quotas: tuple[Quota, ...] = ()
     passwords: tuple[str, ...] = ()
+    zookeeper: tuple[str, ...] = ()
+    owner: str = ""
 
 
 @dataclass(frozen=True)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from confluent_kafka import KafkaException
 
-from standfast import textfile
+from standfast import clients, textfile
 from standfast.errors import Failure
-from standfast.servers import grants, passwords, quotas
+from standfast.servers import grants, passwords, quotas, registered
 from standfast.servers.ask_kafka import words
 from standfast.supervision import turns
 from standfast.topics.again import PAUSE, Unavailable, answer
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
 
 PATIENCE = 5.0  # seconds for one request
 AT_ONCE = 50  # changes in one request
+# ZooKeeper and Kafka make these nodes open to all. Who may change "/" may delete /controller.
+OPEN = ("/", "/consumers", "/zookeeper", "/zookeeper/quota")
 
 
 def differences(admin: AdminClient, desired: Desired) -> list[Change]:
@@ -71,6 +74,26 @@ def give_passwords(admin: AdminClient, path: Path, end: float) -> None:
         except (KafkaException, TimeoutError) as error:
             last = error
     raise Failure(", ".join(wanted), f"their passwords cannot be set: {words(last)}") from last
+
+
+def close_tree(desired: Desired) -> None:
+    """Give the OPEN nodes to the brokers, as Kafka does with all others. Raises Unavailable."""
+    from kazoo.exceptions import NoNodeError
+    from kazoo.security import READ_ACL_UNSAFE, make_acl
+
+    rights = [make_acl("x509", desired.owner, all=True), *READ_ACL_UNSAFE]
+    client = clients.zookeeper(desired.zookeeper, PATIENCE, steadfast=True)
+    try:
+        client.start(timeout=2 * PATIENCE)
+        for path in OPEN:
+            with suppress(NoNodeError):  # a tree that was restored has no /consumers yet
+                client.set_acls_async(path, rights).get(timeout=PATIENCE)
+    except registered.errors() as error:
+        why = str(error) or type(error).__name__
+        raise Unavailable("zookeeper", f"the top of its tree cannot be closed ({why})") from error
+    finally:
+        client.stop()
+        client.close()
 
 
 def _there(admin: AdminClient, desired: Desired) -> tuple[list[Grant], list[Quota]]:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaException, ThrottleEvent
 from confluent_kafka.admin import NewTopic
+from kazoo.security import OPEN_ACL_UNSAFE
 
 import connect
 from cluster.model import Cluster, Security
@@ -17,6 +18,7 @@ from connect import authority
 from standfast import clients
 from standfast.servers import questions
 from tasks.backup import tree
+from tests.drills.intruder import open_nodes
 from tests.servers.ensemble import Servers
 from tests.servers.security.conftest import PASSWORD, converge, mode, registered, sent
 from tests.verify.strangers import SRVR, VERSIONS, kept_out, let_in
@@ -191,6 +193,17 @@ def test_a_server_of_another_authority_is_not_believed(
     for question in (mode, registered):
         with pytest.raises(OSError, match="certificate verify failed"):
             question(secured)
+
+
+def test_no_node_of_zookeeper_may_be_changed_by_everybody(secured: Cluster) -> None:
+    assert open_nodes(secured) == []
+    client = clients.zookeeper(secured.zookeeper_connect.split(","))
+    client.start()
+    try:
+        client.create("/control", acl=OPEN_ACL_UNSAFE, ephemeral=True)
+        assert open_nodes(secured) == ["/control"]
+    finally:
+        client.stop()
 
 
 def test_what_a_restore_makes_is_the_brokers_own(
