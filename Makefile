@@ -151,5 +151,5 @@ bench-metrics: dist ## what the JMX agent costs: throughput with and without, a 
 bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
 	@$(VENV)python -m bench.rest
 
-clean: lab-down ## remove what was built, the caches too
-	rm -rf build .venv /var/cache/standfast
+clean: lab-down ## remove what was built here; the labs' images in /var/cache/standfast stay
+	rm -rf build .venv

@@ -72,8 +72,9 @@ def build(release: str, relock: bool) -> None:
     if release not in RELEASES:
         raise BuildError("SUITE", f"must be {' or '.join(RELEASES)}, is {release}")
     java_archives(jars.HERE, relock)
-    provider = artifacts.crypto_place(platform.machine())
-    _report(provider, partial(crypto.build, platform.machine(), provider))
+    if (machine := platform.machine()) in crypto.CLASSIFIERS:  # a deploy builds any other
+        provider = artifacts.crypto_place(machine)
+        _report(provider, partial(crypto.build, machine, provider))
     python = RELEASES[release].python
     tree = OUT / f"host-{pytree.tag(python)}.tar"
     _report(tree, partial(pytree.build_host, python, tree))

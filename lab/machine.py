@@ -240,7 +240,8 @@ class Lab:
                 )
             return base
         base = image.base(suite or image.SUITES[0], hosts.group(self.plan, "image"), self.say)
-        packages.lay(self.plan, image.suite_of(base))
+        with packages.alone(self.say):
+            packages.lay(self.plan, image.suite_of(base))
         record.write_text(f"{base}\n")
         return base
 
@@ -266,7 +267,8 @@ class Lab:
         inits = [hosts.init(self.plan, name) for name in names]
         if record.exists():
             suite = image.suite_of(Path(record.read_text().strip()))
-            packages.keep(suite, [Path(f"/proc/{pid}/root") for pid in inits if pid])
+            with packages.alone(self.say):
+                packages.keep(suite, [Path(f"/proc/{pid}/root") for pid in inits if pid])
 
     def _look_for_packages(self, base: Path) -> None:
         """Say so where a deploy would fail for want of packages."""

@@ -9,12 +9,13 @@ A host that need not be bare has one more layer, in which Java and Python are in
 import os
 import shutil
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 from cluster.releases import RELEASES
 from lab import image
 from lab.plan import CACHE, Plan
-from lab.shell import run
+from lab.shell import LabError, run
 
 ARCHIVES = Path("var/cache/apt/archives")
 # In a mount namespace of its own: $0 is the base image, $1 an empty folder, the rest are packages.
@@ -27,6 +28,11 @@ INSTALL = """
   chroot root apt-get -qq install --no-install-recommends -o DPkg::Options::=--force-unsafe-io "$@"
   chroot root apt-get clean
 """
+
+
+def alone(say: Callable[[str], None]) -> AbstractContextManager[int]:
+    """Hold the lock of the cache, which all labs of this machine share."""
+    return image.alone(CACHE, str(CACHE), say, wait=True)
 
 
 def cache_of(suite: str) -> Path:
@@ -45,8 +51,8 @@ def lay(plan: Plan, suite: str) -> None:
     for path in (cache_of(suite) / ARCHIVES).glob("*.deb"):
         try:
             os.link(path, layer(plan) / ARCHIVES / path.name)
-        except OSError:
-            return  # another file system: the hosts download
+        except OSError:  # another file system
+            shutil.copy(path, layer(plan) / ARCHIVES)
 
 
 def keep(suite: str, roots: list[Path]) -> None:
@@ -69,7 +75,7 @@ def keep(suite: str, roots: list[Path]) -> None:
 def installed(base: Path, say: Callable[[str], None]) -> Path:
     """The layer with Java and Python for a base image, built now if it is not there yet."""
     folder = base.with_name(f"{base.name}.java")
-    with image.alone(CACHE, str(CACHE), say, wait=True) as lock:
+    with alone(say) as lock:
         if not folder.exists():
             say("installing Java and Python into a layer (once; about 20 s)")
             shutil.rmtree(new := base.with_name(f"{folder.name}.unfinished"), ignore_errors=True)
@@ -85,4 +91,6 @@ def installed(base: Path, say: Callable[[str], None]) -> Path:
 def layers(plan: Plan, host: str, base: Path) -> str:
     """What lies below a host's disk, the highest first, as an overlay's `lowerdir` has it."""
     own = [plan.layer_of(host).readlink()] if plan.layer_of(host).is_symlink() else []
+    if own and not own[0].exists():
+        raise LabError(str(own[0]), f"{host}'s layer is gone: take the lab down and up again")
     return ":".join(map(str, (*own, base, layer(plan))))

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from cluster.settings.legal import default, update_mode, whole
 
 SERVER = "server.properties"
-COMMENTED = (".properties", ".service", ".toml", ".conf")
+COMMENTED = (".properties", ".service", ".toml", ".conf", ".security")
 # What shows its fault later: a plugin that fails to load, a limit too low for the connections that
 # clients make anew. After a restart it shows at once, on one host.
 NEVER = {

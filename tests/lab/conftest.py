@@ -73,7 +73,8 @@ def deployed(cluster: Cluster, lab: Lab, figure: Figure) -> tuple[Deployed, bool
     bare = not any("standfast" in str(answer).split() for answer in found.values())
     first = made_live(cluster)
     if bare:
-        figure("deploy onto bare hosts", first.seconds, 90)
+        java = sum(lab.plan.layer_of(name).exists() for name in cluster.machines)
+        figure(f"first deploy; {java} hosts had Java", first.seconds, None if java else 90)
     return first, bare
 
 

@@ -234,7 +234,7 @@ def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever
         stream.healthy()
     for host, name in victims.items():
         target = CONSUMER_HANGS if name.startswith("consumer-") else SERVER_HANGS
-        what = f"SIGSTOP of {name.removesuffix('.service')} on {host}: is restarted"
+        what = f"SIGSTOP of {name.removesuffix('.service')} on {host}: its restart begins"
         figure(what, took[host], target)
     figure("a broker hangs: acknowledgements paused", stream.faults[-1].acknowledged.worst)
 

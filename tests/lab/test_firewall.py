@@ -8,8 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import connect
 from cluster.model import Cluster, Monitor
+from cluster.roll.commands import sh
+from drills.wait import LONG, wait_until
 from lab.machine import Lab
+from roles.firewall.operations import TABLE, loading
 
 SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
 pytestmark = pytest.mark.usefixtures("deployed")
@@ -59,3 +63,19 @@ def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster
         (source, name, port): port in (declared if name in cluster.nodes else shown).get(source, ())
         for source, name, port in tried
     }
+
+
+@pytest.mark.drill
+def test_rules_that_lock_the_controller_out_go_again_by_themselves(
+    cluster: Cluster, lab: Lab
+) -> None:
+    """They are loaded as a deploy loads them, and nobody comes to keep them."""
+    name, witness = next(iter(cluster.witnesses.items()))
+    door, controller = (witness.address, 22), str(lab.plan.controller)
+    rules, file = f"nft -st list {TABLE}", "/run/shut.nft"
+    before = connect.run(cluster, name, rules)
+    shut = "chain shut { type filter hook input priority 0; tcp dport 22 ct state new drop; }"
+    connect.run(cluster, name, sh(f"echo '{TABLE} {{ {shut}; }}' > {file}", *loading(file)))
+    assert not answered(controller, door)
+    wait_until(lambda: answered(controller, door), LONG, "the old rules to come back")
+    assert connect.run(cluster, name, rules) == before

@@ -52,7 +52,7 @@ def test_an_official_tarball_is_unpacked_staged_and_starts(
     for host in cluster.hosts:
         assert connect.run(cluster, host, java).startswith("3.9.2")
         unit = connect.run(cluster, host, "cat /etc/standfast/kafka/staged/kafka.service")
-        assert f"-cp {unpacked}/libs/*" in unit
+        assert f":{unpacked}/libs/*" in unit
     assert deploy(cluster.path).code == 0
     for host in cluster.hosts:
         connect.run(cluster, host, f"rm -rf {unpacked}")

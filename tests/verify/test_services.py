@@ -66,7 +66,7 @@ def test_each_server_encrypts_in_native_code(node: str) -> None:
     cluster, found = connect.cluster(), []
     for server in cluster.native_crypto(node):
         process = f"/proc/$(systemctl show --value -p MainPID {server}.service)"
-        command = sh(f"grep -o '[^/]*[.]so$' {process}/maps | uniq")
+        command = sh(f"grep -o '[^/]*[.]so$' {process}/maps")  # it fails where none runs
         try:
             found += health.native_crypto(
                 server, machines.run(cluster, cluster.nodes[node], command)

@@ -7,6 +7,7 @@ a setting of the running broker away that was never set.
 from __future__ import annotations
 
 import os
+import re
 import ssl
 import struct
 import subprocess
@@ -34,6 +35,7 @@ SOON = (30, 14, 3)  # days before its end at which a certificate is an alarm, ea
 CLIENTS = "clients.crt"  # beside its certificate: whom a broker believes
 AGAIN = 3600.0  # seconds after which that is said once more
 ALTER, BROKER, DELETE = 44, 4, 1  # Kafka's numbers: IncrementalAlterConfigs, and what it alters
+PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+")
 FILES = ("listener.name.ssl.ssl.keystore.location", "listener.name.ssl.ssl.truststore.location")
 
 
@@ -74,15 +76,23 @@ def ends(folder: Path) -> dict[str, float]:
     """When the certificate of each identity ends, in Unix seconds, by its name."""
     found: dict[str, float] = {}
     for path in sorted(folder.glob(f"*/{clients.OWN}")):
-        with suppress(OSError, ValueError):  # it holds no certificate
-            found[path.parent.name] = _end(path.read_bytes())
+        with suppress(ValueError):  # it holds no certificate
+            found[path.parent.name] = _end(_certificate(path))
     return found
 
 
+def _certificate(path: Path) -> str:
+    """An identity's certificate as PEM, without its key; "" where it has none that can be read."""
+    try:
+        return "".join(PEM.findall(path.read_text("ascii", "replace"))[:1])
+    except OSError:
+        return ""
+
+
 @lru_cache(64)  # openssl takes longer to start than all else in a look
-def _end(pem: bytes) -> float:
+def _end(pem: str) -> float:
     look = ["openssl", "x509", "-noout", "-enddate"]
-    said = subprocess.run(look, input=pem, capture_output=True, timeout=ANSWER).stdout.decode()
+    said = subprocess.run(look, input=pem, capture_output=True, text=True, timeout=ANSWER).stdout
     return ssl.cert_time_to_seconds(said.strip().partition("=")[2])
 
 
@@ -94,8 +104,9 @@ def ending(until: Mapping[str, float]) -> dict[str, int]:
 
 def fresh(broker: Server, folder: Path) -> bool:
     """Whether a broker shows the certificate that lies in its folder. Raises OSError."""
-    text = (folder / "kafka" / clients.OWN).read_text("ascii")
-    return ssl.PEM_cert_to_DER_cert(text[text.index("-----BEGIN CERT") :].strip()) == shown(broker)
+    if not (pem := _certificate(folder / "kafka" / clients.OWN)):
+        raise OSError(f"{folder}/kafka holds no certificate")
+    return ssl.PEM_cert_to_DER_cert(pem) == shown(broker)
 
 
 def shown(broker: Server) -> bytes:

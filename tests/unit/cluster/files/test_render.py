@@ -93,6 +93,20 @@ def test_the_fingerprint_changes_with_the_archive(inventory: Path) -> None:
     assert before["kafka"].fingerprint != after["kafka"].fingerprint
 
 
+def test_the_native_crypto_provider_is_the_servers_alone_and_can_be_left_out(
+    inventory: Path,
+) -> None:
+    native = sets_of(load(inventory), "kafka1")
+    text = inventory.read_text().replace("security: {", "security: {native_crypto: false, ")
+    inventory.write_text(text)
+    own = sets_of(load(inventory), "kafka1")
+    assert [n for n in own if own[n].fingerprint != native[n].fingerprint] == ["zookeeper", "kafka"]
+    for server in ("zookeeper", "kafka"):
+        assert "crypto" not in str(own[server].files)
+        # Java keeps a class-data archive of the first jars alone.
+        assert f"-cp {ARTIFACTS.crypto.path}/" in native[server].files[f"{server}.service"]
+
+
 def test_a_new_version_of_the_hosts_programs_restarts_no_broker(inventory: Path) -> None:
     newer = replace(ARTIFACTS, host=replace(ARTIFACTS.host, path="/opt/standfast/host/eee"))
     cluster = load(inventory)

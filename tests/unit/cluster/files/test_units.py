@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster.files.unitfile import differences, directives
-from cluster.health.services import EXPOSURE, class_data, exposed
+from cluster.health.services import EXPOSURE, class_data, exposed, native_crypto
 from cluster.model import Firewall
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.verify_base import lab, sets
@@ -99,3 +99,8 @@ def test_a_class_data_archive_that_could_not_be_made_is_a_finding() -> None:
     )
     assert class_data("kafka", "inactive", there=False)
     assert class_data("kafka", "failed", there=True), "it is the one that did not fit"
+
+
+def test_a_server_that_encrypts_with_javas_own_code_is_a_finding() -> None:
+    assert native_crypto("kafka", "libjvm.so\nlibamazonCorrettoCryptoProvider.so\n") == []
+    assert native_crypto("kafka", "libjvm.so\nlibc.so\n")
