@@ -33,11 +33,11 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-# Names the folder with this program's identity. By default it is the one that is named after the
-# user who runs it; "" is for none.
+# The environment variable that names the folder with this program's identity; "" means none. The
+# default is the folder named after the user who runs the program.
 IDENTITY = "STANDFAST_IDENTITY"
 IDENTITIES = Path("/etc/standfast/identity")
-OWN, SERVERS = "identity.pem", "ca.crt"  # key and certificate; who signs those of the servers
+OWN, SERVERS = "identity.pem", "ca.crt"  # key and certificate; the servers' certificate authority
 SECURING = Path("/etc/standfast/base/current/securing.toml")  # is there while `fab secure` lasts
 
 KNOCK = 0.6  # seconds for a machine to take or refuse a connection: its kernel does that at once
@@ -102,8 +102,8 @@ def refuse_risky(settings: Mapping[str, str], accepted: str | None) -> None:
 
 
 def identity(server: str = "") -> Path | None:
-    """The folder with this program's key and certificate. None where it has none, or where `server`
-    ("host:port") has not moved to TLS yet: it speaks plaintext then.
+    """Return the folder with this program's key and certificate. Returns None, which means
+    plaintext, if there is no identity or `server` ("host:port") has not moved to TLS yet.
     """
     with suppress(UserError):  # there is no such file, mostly
         if server.endswith(tuple(f":{port}" for port in textfile.toml(SECURING)["plaintext"])):
@@ -114,7 +114,7 @@ def identity(server: str = "") -> Path | None:
         user = pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:  # a user without a name
         return None
-    own = IDENTITIES / ("root" if user == "standfast-probe" else user)  # it asks as the operator
+    own = IDENTITIES / ("root" if user == "standfast-probe" else user)  # the probe uses root's
     return own if own.is_dir() else None
 
 
@@ -135,9 +135,8 @@ def consumer(settings: Mapping[str, str], bootstrap: Sequence[str], **more: Any)
 def reader(
     group: str, bootstrap: Sequence[str], settings: Mapping[str, str] | None = None, **more: Any
 ) -> Consumer:
-    """A client that looks at a consumer group's positions and at records, and changes neither: it
-    joins no group, and never commits. `settings` default to this package's; `more` as for a
-    consumer.
+    """Return a consumer that reads a group's committed offsets and records, but never joins the
+    group or commits. `settings` default to this package's; `more` is as for `consumer`.
     """
     quiet = {"enable_auto_commit": "false", "enable_auto_offset_store": "false"}
     # A broker answers in order: a fetch that waits at a partition's end holds up the next question.
@@ -194,7 +193,7 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
         hosts=",".join(hosts),
         timeout=timeout,
         handler=_handler(secured, KNOCK if steadfast else None),
-        # By default everybody may change what is made.
+        # ZooKeeper's default ACL lets everybody change a new node.
         default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if secured else None,
         logger=log("zookeeper"),
         randomize_hosts=not steadfast,
@@ -203,7 +202,7 @@ def zookeeper(hosts: Sequence[str], timeout: float = 6.0, steadfast: bool = Fals
 
 
 def _handler(folder: Path | None, knock: float | None) -> Any:
-    """Connects kazoo as everybody here connects: by itself it believes the system's authorities."""
+    """Return a kazoo handler that uses our TLS. kazoo's own trusts the system's authorities."""
     from kazoo.handlers.threading import SequentialThreadingHandler
 
     class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
@@ -217,10 +216,9 @@ def _handler(folder: Path | None, knock: float | None) -> Any:
 
 
 def connection(address: str, timeout: float, anybody: bool = False) -> socket.socket:
-    """A bare connection to "host:port", for a question of a few bytes; `timeout` in seconds. With
-    an identity it is TLS, which begins with the first byte: who only knocks needs none. `anybody`
-    may answer, whatever certificate they show: for what is no secret, and whose answer is not
-    believed.
+    """Return a socket connected to "host:port"; `timeout` is in seconds. With an identity it uses
+    TLS, and the handshake waits for the first byte sent. `anybody` accepts any certificate: use it
+    only where the question is no secret and the answer is not trusted.
     """
     return _connection(address, timeout, identity(address), anybody)
 
@@ -246,9 +244,9 @@ def _connection(
 
 
 def _context(folder: Path, anybody: bool) -> ssl.SSLContext:
-    """Believes the cluster's authority alone, and wants the server to be the one at the address;
-    `anybody`: it may be any.
-    The files are read each time: they may have been renewed. Raises UserError.
+    """Return a context that trusts only the cluster's authority and checks the server's address.
+    With `anybody` it checks neither. The files are read each time: they may have been renewed.
+    Raises UserError.
     """
     try:
         return _context_of(folder, anybody, *((folder / of).read_bytes() for of in (SERVERS, OWN)))
@@ -294,7 +292,7 @@ def _made(
         return kind(conf, logger=log("kafka"))
     except KafkaException as error:
         raise UserError("kafka client settings", error.args[0].str()) from error
-    except (TypeError, ValueError) as error:  # of Python's binding, which judges some by itself
+    except (TypeError, ValueError) as error:  # the Python binding checks some settings itself
         raise UserError("kafka client settings", str(error)) from error
 
 
@@ -316,7 +314,7 @@ class _Sparse(logging.Filter):
 
 
 def log(name: str) -> logging.Logger:
-    """Where a library of this package speaks: stderr, the same kind of line once in 30 s."""
+    """Return a library's logger. It writes to stderr, each kind of line once in 30 s."""
     logger = logging.getLogger(f"standfast.{name}")
     if not logger.handlers:
         handler = logging.StreamHandler(sys.stderr)

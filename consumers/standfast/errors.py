@@ -2,7 +2,7 @@
 
 
 class StandfastError(Exception):
-    """Base of both: `place` says where, `what` says what is wrong and what to do."""
+    """Base of both errors. `place` says where; `what` says what is wrong and what to do."""
 
     exit_code = 1
 

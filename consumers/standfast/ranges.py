@@ -22,8 +22,7 @@ class Ranges:
     __slots__ = ("_firsts", "_lasts")
 
     def __init__(self, pairs: Iterable[Iterable[int]] = ()) -> None:
-        """From (first, last) pairs in any order, or what `pairs` returned; those that overlap or
-        touch are joined.
+        """Build from (first, last) pairs in any order. Pairs that overlap or touch are joined.
 
         Raises ValueError where a first is greater than its last.
         """
@@ -51,7 +50,7 @@ class Ranges:
         return result
 
     def add_next(self, number: int) -> None:
-        """Append a number not below any before it: for building while streaming, then no more."""
+        """Append a number not below any earlier one. Only for building: it changes the set."""
         self._append(number, number)
 
     def _append(self, first: int, last: int) -> None:
@@ -86,7 +85,7 @@ class Ranges:
         return hash((self._firsts.tobytes(), self._lasts.tobytes()))
 
     def __or__(self, other: Ranges) -> Ranges:
-        """In either."""
+        """Return the union."""
         result = Ranges()
         left, right = iter(self), iter(other)
         a, b = next(left, None), next(right, None)
@@ -101,7 +100,7 @@ class Ranges:
         return result
 
     def __and__(self, other: Ranges) -> Ranges:
-        """In both."""
+        """Return the intersection."""
         result = Ranges()
         left, right = iter(self), iter(other)
         a, b = next(left, None), next(right, None)
@@ -116,7 +115,7 @@ class Ranges:
         return result
 
     def __sub__(self, other: Ranges) -> Ranges:
-        """In the first and not in the second."""
+        """Return the numbers that are not in `other`."""
         result = Ranges()
         right = iter(other)
         hole = next(right, None)
@@ -140,7 +139,7 @@ class Ranges:
         return self._lasts[-1] if self._lasts else None
 
     def pairs(self) -> list[list[int]]:
-        """As JSON takes it: [[first, last], …]."""
+        """Return the ranges for JSON: [[first, last], …]."""
         return [[first, last] for first, last in self]
 
     def text(self, limit: int = 20) -> str:

@@ -39,7 +39,7 @@ LONGEST_FEED = 200  # characters of a feed's id
 class Record:
     """One record of the log. Times in Unix milliseconds; `sha256` is of key, value, headers.
 
-    `fault` is why it cannot be read whole, "" where it is; `epoch` its leader's, -1 where unknown.
+    `fault`: why it cannot be read whole, or "". `epoch`: its leader epoch, -1 if unknown.
     """
 
     topic_id: str
@@ -59,17 +59,17 @@ class Record:
 
     @property
     def id(self) -> Key:
-        """What makes it this record and no other."""
+        """The record's unique key: (topic id, partition, offset)."""
         return self.topic_id, self.partition, self.offset
 
     @property
     def place(self) -> Place:
-        """Where it is read."""
+        """The record's (topic, partition)."""
         return self.topic, self.partition
 
 
 def record_of(message: Message, topic_id: str = "") -> Record:
-    """The record in a message without error. To be asked once of each message."""
+    """Return the record in a message without error. Call it only once for each message."""
     topic, partition, offset = message.topic(), message.partition(), message.offset()
     assert topic is not None and partition is not None and offset is not None
     headers, fault = headers_of(message)
@@ -98,7 +98,7 @@ def record_of(message: Message, topic_id: str = "") -> Record:
 
 
 def headers_of(message: Message) -> tuple[Headers, str]:
-    """A message's headers, or none and why they cannot be read. To be asked once of each message.
+    """Return (headers, ""), or ([], why they cannot be read). Call it only once for each message.
 
     Where a header's name is no UTF-8, the library returns a broken list with an error beside it.
     The interpreter sees that in a call from C, but not always in its own: then the error comes up
@@ -157,15 +157,15 @@ def unfit(record: Record, max_bytes: int, form: str | None) -> str | None:
 
 
 def dead_letter_headers(record: Record, reason: str) -> Headers:
-    """The original headers, and ahead of them why and from where the record comes."""
+    """Return a dead letter's headers: the reason and the origin, then the record's own."""
     place = (record.topic, record.topic_id, record.partition, record.offset)
     said = zip(LETTER, (reason, *place, record.timestamp_ms), strict=True)
     return [*((name, str(value).encode()) for name, value in said), *record.headers]
 
 
 def unburied(letter: Record) -> Record | None:
-    """The record of a dead letter as it was in its own topic; None where the letter is not whole,
-    or none at all.
+    """Return a dead letter's record as it was in its own topic. Returns None if `letter` is
+    incomplete, or is no dead letter.
     """
     names, values = zip(*letter.headers[:7], strict=True) if letter.headers else ((), ())
     if names[:6] != LETTER or VALUE_LEFT_OUT in names:

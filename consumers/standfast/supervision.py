@@ -50,7 +50,7 @@ class Watchdog:
             notify("READY=1")
 
     def progress(self, status: Callable[[], str] | None = None) -> None:
-        """Something was completed: a poll, a batch, a bounded attempt."""
+        """Feed the watchdog, after something was completed: a poll, a batch, a bounded attempt."""
         now = time.monotonic()
         if now - self._last >= 1.0:
             self._last = now
@@ -103,9 +103,9 @@ def turns(seconds: float, every: float) -> Iterator[None]:
 class Starts:
     """Counts starts without progress, in a file: the crash-loop rule.
 
-    A static member keeps its partitions through its restarts. One that crash-loops would keep
-    them from the others for ever; after three starts without progress it stays away for
-    longer than the group waits for it.
+    A static member keeps its partitions through its restarts. A crash-looping member would keep
+    them from the others for ever, so after three starts without progress it stays away for longer
+    than the group waits for it.
     """
 
     LIMIT = 3
@@ -142,7 +142,7 @@ def some(names: Collection[str], most: int = 6, between: str = ", ") -> str:
     return between.join(list(names)[:most]) + more
 
 
-HOUR = 3600.0  # a state that lasts is an alarm again after it
+HOUR = 3600.0  # seconds after which the alarm of a lasting state is repeated
 
 
 class Sparing:
@@ -177,7 +177,7 @@ def alarm(cause: str, sentence: str) -> None:
 
 
 def over(cause: str, sentence: str) -> None:
-    """The state that `alarm` told under the same `cause` has ended: whoever was told is told so."""
+    """End the alarm of `cause`: whoever got the alarm is told that it is over."""
     say(f"over {cause}: {sentence}", 2)
 
 

@@ -35,7 +35,7 @@ def text(path: Path) -> str:
 
 
 def write(path: Path, content: str) -> None:
-    """Write a file as a whole: after a power cut there is what was there before, or all of this.
+    """Write a file atomically: after a power cut it has the old content, or all of the new.
 
     Makes its folder where there is none. Returns when it is on the disk. Raises OSError.
     """
@@ -50,7 +50,7 @@ def write(path: Path, content: str) -> None:
 
 
 def sync_folder(folder: Path) -> None:
-    """Returns when the names of the files in a folder are on the disk. Raises OSError."""
+    """Flush a folder's entries to disk. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)
@@ -67,8 +67,8 @@ def toml(path: Path) -> dict[str, Any]:
 
 
 def parsed(content: str, place: str) -> dict[str, Any]:
-    """As toml, of a text; `place` is what an error names."""
-    import tomllib  # not for those that read a text alone, and must be done within a moment
+    """Parse TOML text. Raises UserError, which names `place`."""
+    import tomllib  # imported late: commands that read no TOML must start fast
 
     try:
         return tomllib.loads(content)
@@ -83,11 +83,11 @@ def read(path: Path, kind: type[T]) -> T:
 
 
 def shaped(found: Any, kind: Any, place: str, key: str = "") -> Any:
-    """A value of TOML as `kind`: a dataclass, whose fields are the keys of a table; a text, a Path
-    or a number; a tuple, list or mapping of these; or one of them and None.
+    """Return a TOML value as `kind`: a dataclass, whose fields are the keys of a table; a text, a
+    Path or a number; a tuple, list or mapping of these; or one of them and None.
 
-    Raises UserError where it is none, a key is missing, or there is no such key. `place` is the
-    file, `key` where in it the value stands ("sink.port").
+    Raises UserError for a wrong type, a missing key or an unknown key. `place` is the file, `key`
+    where in it the value stands ("sink.port").
     """
     from collections.abc import Mapping
     from pathlib import Path

@@ -1,13 +1,13 @@
 """Hand each alarm of this host on, and its end: to a command, or a webhook.
 
-The journal is followed; standfast.alert.decide decides what is due. Each message is handed on by a
-process of its own, so that one that hangs holds up nothing. What was read and handed on is noted in
-a file, so that no restart loses or repeats an alarm. It is handed on once at least: where the power
-fails between the two, again.
+The service follows the journal; standfast.alert.decide decides what is due. Each message gets its
+own process, so one that hangs holds up nothing. A file notes what was read and handed on, so a
+restart loses or repeats no alarm. Delivery is at least once: a power cut between handing an alarm
+on and noting that repeats the alarm.
 
-The command gets one line as its last argument (cluster, host, cause, sentence), the parts of it in
-its environment (STANDFAST_CLUSTER, _HOST, _CAUSE, _STATE, _SENTENCE, _AT, _MORE), and all of it as
-JSON on its standard input, as a webhook gets it. An exit code other than 0 is a failure.
+The command gets one line as its last argument (cluster, host, cause, sentence), the line's parts in
+its environment (STANDFAST_CLUSTER, _HOST, _CAUSE, _STATE, _SENTENCE, _AT, _MORE), and the webhook's
+JSON on its standard input. An exit code other than 0 is a failure.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ AGAIN = 2.0  # seconds until a journalctl that ended is started again
 
 @dataclass(frozen=True)
 class Config:
-    """alert.toml; neither `command` nor `webhook`: what happened is noted, and nobody is told."""
+    """alert.toml. Without `command` and `webhook`, alarms are noted and nobody is told."""
 
     cluster: str
     host: str
@@ -55,7 +55,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Follow until SIGTERM."""
+    """Follow the journal until SIGTERM, or with --post send one message. Returns 0."""
     config = textfile.read(args.config, Config)
     if args.post:
         post(config.webhook, sys.stdin.buffer.read())
@@ -82,7 +82,7 @@ class Alert:
         self._attempt: Attempt | None = None
 
     def watch(self, stop: Stop) -> None:
-        """Follow the journal until `stop`; an attempt at hand is waited for."""
+        """Follow the journal until `stop`, then wait for the attempt in progress."""
         watchdog = Watchdog()
         self._save()
         journal: Journal | None = Journal(self._follow, self.book)
@@ -111,11 +111,11 @@ class Alert:
                 watchdog.progress()
 
     def take(self, entries: list[dict[str, Any]]) -> None:
-        """Take entries of the journal in, and note that in the file."""
+        """Add journal entries to the book, and save the book if it changed."""
         before = self.book
         for entry in entries:
             cursor = str(entry.get("__CURSOR", ""))
-            if cursor != self.book.cursor:  # it is read from the last line that is known
+            if cursor != self.book.cursor:  # reading resumes at the last known line
                 self.book = self.book.take(line_of(entry), cursor, self._tells)
         if self.book != before:
             self._save()
@@ -124,7 +124,7 @@ class Alert:
         why = journal.close()
         say(f"alert: journalctl ended: {why}; started again in {AGAIN:.0f} s", 4)
         if self.book.cursor and not journal.answered:
-            # A journal of another time, or none: by the clock, rather than not at all.
+            # The cursor is of another journal, or the journal is gone: resume by time instead.
             self.book = replace(self.book, cursor="")
 
     def _settle(self, wait: float = 0.0) -> None:
@@ -149,7 +149,7 @@ class Alert:
             return
         now = time.time()
         for cause, at in self._not_before.items():
-            # A clock that was set back must not make it wait for hours.
+            # A clock that was set back must not delay a retry for hours.
             self._not_before[cause] = min(at, now + decide.RETRY_LONGEST)
         if (message := self.book.due(now, self._not_before)) is None:
             return

@@ -1,13 +1,12 @@
 """Which alarms to hand on now: one pure rule. No journal, no clock, no process.
 
 An alarm is a line at priority crit or worse. `alarm CAUSE: sentence` says that a state began, or
-lasts; `over CAUSE: sentence` that it ended. Of any other line the unit that wrote it is the cause.
+lasts; `over CAUSE: sentence` that it ended. The cause of any other line is the unit that wrote it.
 
-A state is handed on at once when it begins, at most once an hour while its line is repeated (what
-comes meanwhile is counted, and told with the next), and at once when it is over, where anybody was
-told of it. One that comes and goes is told as standing from its third beginning within an hour on,
-and as over once it has begun less often. So a cause sends seven messages in any hour at most, and
-one an hour while it goes on flapping.
+A state is handed on at once when it begins. While its line repeats, it is handed on at most once an
+hour, with a count of the repeats. Its end is handed on at once, if its beginning was. A state that
+begins three times within an hour is flapping: it counts as standing until it begins less often. So
+a cause sends seven messages in any hour at most, and one an hour while it goes on flapping.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ from typing import Any
 from standfast import textfile
 from standfast.supervision import HOUR
 
-KEPT = 24 * HOUR  # so long a cause that is over is remembered
+KEPT = 24 * HOUR  # seconds that a cause is remembered
 STANDS = HOUR + 300  # a state that lasts is repeated within so many seconds
-MOST = 100  # causes that are told apart; beyond them all are one
+MOST = 100  # distinct causes; further ones are merged into REST
 REST = "many-causes"
 LONGEST = 1000  # characters of a sentence
 OFTEN = 3  # beginnings within an hour: the state comes and goes
@@ -30,7 +29,7 @@ RETRY_FIRST, RETRY_LONGEST = 5.0, 300.0  # seconds after an attempt that failed
 
 LINE = re.compile(r"(alarm|over) ([A-Za-z0-9][\w.-]{0,299}): (.+)", re.DOTALL)
 UNITS = re.compile(r"(kafka|zookeeper|standfast-[\w.-]+|consumer-[\w.-]+)\.service")
-OWN = "standfast-alert.service"  # what it says itself must not come back to it
+OWN = "standfast-alert.service"  # this service's own lines must not come back as alarms
 TAG = "standfast"  # a line of a person: logger -p crit -t standfast 'alarm test: …'
 
 
@@ -47,8 +46,8 @@ class Line:
 
 @dataclass(frozen=True)
 class Cause:
-    """What is known of a cause: its last line, when it was last handed on (None: never), and how
-    many alarms were not yet.
+    """What is known of a cause: its last line, when it was last `handed` on (None: never), and how
+    many of its alarms are `waiting`.
 
     `over`: whether that line ended the state; `told`: whether the last message said that it stands;
     `began`: its latest beginnings, three at most. All times in Unix seconds.
@@ -64,10 +63,10 @@ class Cause:
     began: tuple[float, ...] = ()
 
     def after(self, line: Line, receiver: bool) -> Cause:
-        """With one line more."""
+        """Return the cause with `line` added. Without a `receiver`, nothing waits."""
         known = replace(self, sentence=line.sentence, at=line.at, unit=line.unit, over=line.over)
         if line.over:
-            return replace(known, waiting=0)  # who missed its beginning needs no word
+            return replace(known, waiting=0)  # an untold beginning needs no message
         begins = self.over or not self.began
         return replace(
             known,
@@ -80,15 +79,15 @@ class Cause:
         return self.told if self.over else self.waiting > 0
 
     def stands(self, now: float) -> bool:
-        """Whether it is not over. One that is not repeated any more counts as over as well."""
+        """Whether the state lasts. A state whose line is no longer repeated counts as over."""
         return not self.over and now - self.at < STANDS
 
     def flaps(self, now: float) -> bool:
-        """Whether it comes and goes."""
+        """Whether the state began OFTEN times within the last hour."""
         return sum(_within_an_hour(at, now) for at in self.began) >= OFTEN
 
     def due(self, now: float) -> bool:
-        """Whether what there is may be handed on now."""
+        """Whether a message about this cause may be handed on now."""
         if self.over:
             return self.told and not self.flaps(now)
         again = self.handed is None or not _within_an_hour(self.handed, now)
@@ -97,8 +96,8 @@ class Cause:
 
 @dataclass(frozen=True)
 class Message:
-    """What is handed on; `more` counts the lines beside this one since the last message, `over` is
-    whether it tells of the end.
+    """What is handed on. `more` counts the cause's other lines since the last message. `over` says
+    whether the message reports the state's end.
     """
 
     cause: str
@@ -109,15 +108,15 @@ class Message:
 
     @property
     def text(self) -> str:
-        """Whether it is over, the sentence, and how much more there was."""
+        """The sentence, with "over: " before an end, and the count of further lines."""
         more = f" ({self.more} more in the last hour)" if self.more else ""
         return f"{'over: ' if self.over else ''}{self.sentence}{more}"
 
 
 @dataclass(frozen=True)
 class Book:
-    """All causes by their keys. `cursor` is the journal's, of the last line that was taken in;
-    `since` (Unix seconds) is from when to read where that is unknown.
+    """All causes by key. `cursor` is the journal's cursor of the last line read. Without a cursor,
+    reading begins at `since` (Unix seconds).
     """
 
     since: float
@@ -125,8 +124,8 @@ class Book:
     causes: Mapping[str, Cause] = field(default_factory=dict)
 
     def take(self, line: Line | None, cursor: str, receiver: bool) -> Book:
-        """With one line more of the journal; None is a line that is no alarm. Where nobody is to
-        be told (`receiver`), nothing waits.
+        """Return the book with one more journal line; `line` is None for a line that is no alarm.
+        Without a `receiver`, nothing waits to be handed on.
         """
         if line is None:
             return replace(self, cursor=cursor)
@@ -145,7 +144,7 @@ class Book:
         return replace(self, cursor=cursor, since=max(self.since, line.at), causes=causes)
 
     def due(self, now: float, not_before: Mapping[str, float]) -> Message | None:
-        """The message to hand on now, the one that waits longest first; None where there is none.
+        """Return the message to hand on now, or None. The cause handed on least recently is first.
 
         `not_before` is when a cause that could not be handed on is tried again.
         """
@@ -164,7 +163,7 @@ class Book:
         return Message(key, known.sentence + often, known.at, known.waiting - 1)
 
     def done(self, message: Message, now: float) -> Book:
-        """After `message` was handed on; what came meanwhile waits for the next."""
+        """Return the book with `message` noted as handed on. Later lines keep waiting."""
         known = self.causes.get(message.cause)
         if known is None:
             return self
@@ -173,7 +172,7 @@ class Book:
         return replace(self, causes={**self.causes, message.cause: handed})
 
     def as_json(self) -> dict[str, Any]:
-        """As state.json has it; what `read` reads."""
+        """Return the book as state.json stores it; `read` is the inverse."""
         return asdict(self)
 
 
@@ -182,8 +181,8 @@ def _within_an_hour(at: float, now: float) -> bool:
 
 
 def read(content: dict[str, Any]) -> Book:
-    """A book out of state.json, also of a version that knew no end of a state. Raises UserError,
-    KeyError, AttributeError or TypeError where it makes no sense.
+    """Return the book in state.json's `content`, which may be of an older version without ends of
+    states. Raises UserError, KeyError, AttributeError or TypeError if it is malformed.
     """
     for known in content["causes"].values():
         known.setdefault("told", known["handed"] is not None)
@@ -219,7 +218,7 @@ def line_of(entry: Mapping[str, Any]) -> Line | None:
 
 
 def _text(value: object) -> str:
-    """A field of an entry: text, or bytes as a list of numbers, or several of them."""
+    """Return a journal field as text. The field may be text, a list of bytes, or a list of both."""
     if isinstance(value, str):
         return value
     if isinstance(value, Iterable):

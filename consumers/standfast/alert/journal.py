@@ -23,8 +23,8 @@ LONGEST = 1 << 22  # bytes: longer than any line of the journal
 
 
 def start(book: Book) -> str:
-    """journalctl's option for where to go on: at the known line itself. Where that is gone, it
-    begins with the next one that is there.
+    """Return journalctl's option to resume at the last known line. If that line is gone, journalctl
+    begins with the next one.
     """
     if not book.cursor:
         return f"--since=@{int(book.since)}"
@@ -37,7 +37,7 @@ def start(book: Book) -> str:
 
 
 class Journal:
-    """One journalctl; `ended` is whether it has nothing more to say."""
+    """One journalctl process. `ended` is true once its output has ended."""
 
     def __init__(self, follow: tuple[str, ...], book: Book) -> None:
         self._error = scratch()
@@ -57,7 +57,7 @@ class Journal:
         self.answered = False  # whether anything was read
 
     def entries(self, wait: float) -> list[dict[str, Any]]:
-        """The entries that came within `wait` seconds; they are waited for until the first."""
+        """Wait up to `wait` seconds for output, and return the entries that came."""
         if not self._selector.select(wait):
             return []
         block = os.read(self._out.fileno(), BLOCK)
@@ -77,7 +77,7 @@ class Journal:
         return found
 
     def close(self) -> str:
-        """End journalctl. Returns what it complained of."""
+        """End journalctl. Returns its last line on stderr, or else its exit code."""
         self._process.kill()
         self._process.wait()
         self._selector.close()

@@ -70,14 +70,14 @@ class Attempt:
                 raise
 
     def ended(self, wait: float = 0.0) -> str | None:
-        """None while it goes on; "" where it was handed on, or else why it was not."""
+        """Wait up to `wait` seconds. Returns None while running, "" on success, else the error."""
         code: int | None = None
         try:
             code = self._process.wait(wait)
         except subprocess.TimeoutExpired:
             if time.monotonic() < self._deadline:
                 return None
-            os.killpg(self._process.pid, signal.SIGKILL)  # and what it started
+            os.killpg(self._process.pid, signal.SIGKILL)  # and its children
             self._process.wait()
         self._said.seek(0)
         said = self._said.read(4096).decode("utf-8", "replace").strip()

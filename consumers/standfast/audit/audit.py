@@ -48,8 +48,8 @@ ENDLESS = 2**62  # above every offset: a row behind the log's end is one too man
 
 @dataclass
 class Part:
-    """A partition: the offsets that hold a record (`log`), those that the sink holds as they are
-    there (`stored`), with another content (`changed`), and those that only the sink has (`stray`).
+    """One partition's offsets. `log`: the log has a record. `stored`: the sink has the same record.
+    `changed`: the sink has another content. `stray`: only the sink has a record.
     """
 
     log: Ranges = field(default_factory=Ranges)
@@ -61,8 +61,8 @@ class Part:
 def merge(
     log: Iterable[tuple[int, Callable[[], bytes]]], rows: Iterable[tuple[int, bytes]]
 ) -> Part:
-    """Hold the log's records against the sink's rows, both in ascending order of offsets. A
-    record's content hash is computed only where the sink has a row for it.
+    """Compare the log's records with the sink's rows, both in ascending order of offsets, and
+    return the result. A record's content is hashed only where the sink has a row for it.
     """
     part = Part()
     ahead = iter(rows)
@@ -120,7 +120,7 @@ class Topic:
 def audited(
     config: Config, name: str, since: int | None, until: int | None
 ) -> Iterator[dict[str, Any]]:
-    """Each partition of a topic. Raises Failure where the brokers or the sink cannot be asked."""
+    """Yield each partition's audit. Raises Failure if the brokers or the sink cannot be asked."""
     from confluent_kafka import KafkaException
 
     consumer, peek = reader(config), reader(config, "read_uncommitted")
@@ -128,7 +128,7 @@ def audited(
         topic = Topic(name, topic_id(config.bootstrap, name), _compacted(config, name), until)
         spans = _spans(consumer, name, since, until)
         patience = time.monotonic() + TRANSACTION
-        # The sink is looked at after the positions: what is below them is stored by then.
+        # Open the sink after reading the committed offsets: all below them is stored by then.
         with closing(config.open_sink(create=False)) as sink:
             for number, span in spans.items():
                 found = _partition(consumer, sink, topic, number, span)
@@ -147,7 +147,7 @@ def _compacted(config: Config, topic: str) -> bool:
     from confluent_kafka.admin import ConfigResource
 
     asked = [ConfigResource(ConfigResource.Type.TOPIC, topic)]
-    admin = clients.admin(config.bootstrap)  # it lives as long as its answer is waited for
+    admin = clients.admin(config.bootstrap)  # must stay alive until its answer has come
     answers = admin.describe_configs(asked, request_timeout=ANSWER)
     found = next(iter(answers.values())).result()
     return "compact" in str(found["cleanup.policy"].value)
@@ -155,8 +155,8 @@ def _compacted(config: Config, topic: str) -> bool:
 
 @dataclass(frozen=True)
 class Span:
-    """Offsets: from `start` up to before `end`, of which the group has stored those before
-    `committed`; the log itself begins at `first`.
+    """The offsets to audit: from `start` to `end` (exclusive). `committed` is the group's committed
+    offset; `first` is the log's first offset.
     """
 
     first: int
@@ -190,11 +190,11 @@ def _partition(
     part = merge(records, sink.rows(ROWS, bounds))
     from_the_first = span.start <= span.first
     kinds, cut = letters(sink, (topic.id, number, 0 if from_the_first else span.start, end))
-    # Compaction took what it took; and what is asked for may begin later than the log.
+    # Look for deleted records only if the topic is not compacted and is read from its start.
     whole = not topic.compacted and from_the_first
     older = highest(sink, topic.id, number, span.first) if whole else None
-    # What retention deleted and what came meanwhile, and what compaction took, is rightly in the
-    # sink alone.
+    # The sink alone rightly holds what retention deleted, what compaction removed, and what was
+    # written during the audit.
     low, high = consumer.get_watermark_offsets(TopicPartition(topic.name, number), timeout=ANSWER)
     rightly = Ranges((a, b - 1) for a, b in ((0, low), (span.end, high)) if a < b)
     stray = Ranges() if topic.compacted else part.stray - rightly
@@ -219,8 +219,8 @@ def _partition(
 
 
 def letters(sink: Sink, bounds: tuple[str, int, int, int]) -> tuple[dict[str, Ranges], Ranges]:
-    """The offsets of a partition's dead letters by the kind of their reasons, with N for each
-    number; and of those that the dead-letter topic has not whole.
+    """Return the offsets of a partition's dead letters by kind of reason (the reason, with N for
+    each number), and the offsets whose letter in the dead-letter topic is incomplete.
     """
     kinds: dict[str, Ranges] = {}
     cut = Ranges()

@@ -4,7 +4,7 @@ sink's own dead letters (standfast.audit.revive).
     standfast refill collector.toml --offsets '{"trades": {"0": [[17, 17], [2000, 2999]]}}'
     standfast refill collector.toml --dead-letters
 
-Each batch is one transaction, and what the sink holds already is left out: run again, it goes on.
+Each batch is one transaction, and what the sink holds already is left out: a second run resumes.
 Prints {"stored", "seen", "gone": offsets that the log has no more, "unfit": that no sink takes},
 and with --dead-letters "left": how many there still are.
 """
@@ -83,7 +83,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def read(text: str, config: Config) -> Wanted:
-    """The offsets that are asked for. Raises UserError."""
+    """Parse --offsets. Raises UserError for bad JSON, or a topic that `config` does not read."""
     try:
         content = json.loads(text)
         found = {
@@ -102,7 +102,7 @@ def read(text: str, config: Config) -> Wanted:
 
 
 def refill(config: Config, wanted: Wanted, rate: float = 0.0) -> Done:
-    """Bring these offsets into the sink. Raises Failure where the brokers or it do not answer."""
+    """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away."""
     sink = config.open_sink()
     into = Into(config, sink, rate)
     with log_of(config) as consumer, closing(sink):
@@ -116,7 +116,7 @@ def refill(config: Config, wanted: Wanted, rate: float = 0.0) -> Done:
 
 @contextmanager
 def log_of(config: Config) -> Iterator[Consumer]:
-    """A consumer that joins no group, to read any partition. Raises Failure for what it raises."""
+    """Yield a consumer that joins no group. Errors of Kafka in the block become Failure."""
     from confluent_kafka import KafkaException
 
     consumer = reader(config)
@@ -134,14 +134,14 @@ class Into:
     """Takes records to a sink, no faster than `rate`, and counts what becomes of them."""
 
     def __init__(self, config: Config, sink: Sink, rate: float, back: bool = False) -> None:
-        """`rate`: records a second, 0 for no bound; `back`: out of the sink's dead letters."""
+        """`rate`: records a second, 0 for no limit. `back`: the records are dead letters."""
         self.done = Done()
         self._config, self._sink, self._rate = config, sink, rate
         self._write = sink.revive if back else sink.write
         self._taken, self._began = 0, time.monotonic()
 
     def take(self, batch: Sequence[Record]) -> None:
-        """Returns when the batch is stored, but for what no sink takes. Raises Failure."""
+        """Store the batch, and note in `done` the records that are unfit. Raises Failure."""
         good = []
         for record in batch:
             if unfit(record, self._config.max_record_bytes, self._config.format) is None:
@@ -191,8 +191,8 @@ class Into:
 def from_log(
     consumer: Consumer, into: Into, place: tuple[str, str, int], offsets: Ranges
 ) -> Ranges:
-    """Bring these offsets of a partition (topic id, topic, number) into the sink. Returns those
-    that the log does not have.
+    """Bring these offsets of a partition (topic id, topic, number) into the sink. Returns the
+    offsets that the log does not have.
     """
     there = Ranges()
     wanted = (
@@ -215,7 +215,7 @@ def batches(records: Iterable[Record]) -> Iterator[list[Record]]:
 
 
 def stretches(offsets: Ranges) -> list[tuple[int, int]]:
-    """(first, last) of what is read in one go: ranges that lie near each other are joined. Pure."""
+    """Return (first, last) of each stretch to read in one go. Joins ranges up to NEAR apart."""
     found: list[tuple[int, int]] = []
     for first, last in offsets:
         if found and first - found[-1][1] <= NEAR:

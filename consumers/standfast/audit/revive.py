@@ -1,7 +1,7 @@
 """Bring a sink's dead letters back into it, once what kept them out is mended.
 
-From the log where it has them still, else from the dead-letter topic. The transaction that stores a
-record takes it out of the dead letters: run again, it goes on.
+A record comes from the log if it is still there, else from the dead-letter topic. One transaction
+stores it and deletes its dead letter, so a second run resumes.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ LETTERS = """SELECT topic_id, topic, partition, "offset", whole FROM dead_letter
 
 
 def letters(config: Config, topic: str = "", least: int = 0) -> dict[Place, Ranges]:
-    """The offsets of the sink's dead letters, of one topic or of all; with `least` 1 only of those
-    that the dead-letter topic has whole.
+    """Return the offsets of the sink's dead letters, of `topic` or ("") of all topics. With `least`
+    1, only letters count that are whole in the dead-letter topic.
     """
     found: dict[Place, Ranges] = {}
     with closing(config.open_sink(create=False)) as sink:
@@ -54,7 +54,7 @@ def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
             its_id, name, _ = place
             if name in config.topics and name not in ids:
                 ids[name] = topic_id(config.bootstrap, name)
-            there = ids.get(name) == its_id  # else it was made anew since, or is not read now
+            there = ids.get(name) == its_id  # else it was made anew, or is no longer read
             if left := from_log(consumer, into, place, offsets) if there else offsets:
                 deleted[place] = left
         whole = letters(config, topic, least=1) if deleted else {}
@@ -65,8 +65,8 @@ def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
 
 
 def _buried(consumer: Consumer, topic: str, wanted: Mapping[Place, Ranges]) -> Iterator[Record]:
-    """These records from the dead-letter topic, as they were in their own topic; one that was
-    buried twice comes twice.
+    """Yield the wanted records from the dead-letter topic, as they were in their own topic. A
+    record that was sent there twice comes twice.
     """
     from confluent_kafka import TopicPartition
 

@@ -103,7 +103,7 @@ class _Feed:
 
 
 def tally(sink: Sink) -> dict[str, Any]:
-    """The shape is that of `standfast.audit.union`, which reads it."""
+    """Return what the sink holds, by partition and by feed, for `standfast.audit.union`."""
     places: defaultdict[tuple[str, str, int], _Place] = defaultdict(_Place)
     feeds: defaultdict[Stream, _Feed] = defaultdict(_Feed)
     for topic_id, topic, partition, offset, feed, repeat in sink.rows(PLACES):

@@ -16,8 +16,8 @@ from standfast.ranges import Ranges
 
 @dataclass(frozen=True)
 class Opened:
-    """An open transaction: its first offset, when (Unix ms) that was stored, and how many offsets
-    no reader is given until it ends, its own and all behind it.
+    """An open transaction: its first `offset`, and when that was stored (`since`, Unix ms).
+    `behind` counts the offsets that readers cannot get until it ends: its own and all later ones.
     """
 
     offset: int
@@ -58,8 +58,8 @@ class Partition:
 
     @property
     def good(self) -> bool:
-        """Each record of the log is in the sink, or a whole dead letter, as it is in the log; and
-        so was what the log has deleted.
+        """Whether the sink holds each record of the log unchanged, or as a whole dead letter, and
+        got each record before the log deleted it.
         """
         wrong = self.missing or self.changed or self.stray or self.gone or self.cut
         return not (wrong or self.open or self.complaint)
@@ -77,12 +77,12 @@ class Audit:
 
     @property
     def good(self) -> bool:
-        """Everything was asked, and all is there, or a whole dead letter."""
+        """Whether every host was asked, and every partition is good."""
         return bool(self.partitions) and not self.unasked and all(p.good for p in self.partitions)
 
 
 def together(answers: Iterable[Mapping[str, Any]], unasked: Mapping[str, str]) -> Audit:
-    """What `standfast audit` printed on each host, of one collector."""
+    """Merge what `standfast audit` printed on each host for one collector into one Audit."""
     rows: dict[tuple[str, int], list[Mapping[str, Any]]] = {}
     new = []
     for answer in answers:
@@ -107,7 +107,7 @@ def _partition(topic: str, number: int, rows: list[Mapping[str, Any]]) -> Partit
         cut |= Ranges(row["cut"])
         for kind, offsets in row["dead"].items():
             reasons[kind] = reasons.get(kind, Ranges()) | Ranges(offsets)
-    # The hosts looked one after the other: what all saw is judged, later records are not.
+    # The hosts looked at different times: judge only the offsets that every host saw.
     start, end = max(row["start"] for row in rows), min(row["end"] for row in rows)
     if start < end:
         seen = Ranges([(start, end - 1)])
@@ -139,7 +139,7 @@ def _partition(topic: str, number: int, rows: list[Mapping[str, Any]]) -> Partit
 
 
 def _open(rows: list[Mapping[str, Any]]) -> Opened | None:
-    # Where one host found none, it has ended meanwhile; so has an earlier one.
+    # If one host found no open transaction, it has ended meanwhile. Else the latest counts.
     if not all(row["open"] for row in rows):
         return None
     return max((Opened(**row["open"]) for row in rows), key=lambda one: one.offset)

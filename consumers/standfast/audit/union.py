@@ -34,7 +34,7 @@ class FeedTotal:
 
     @property
     def unmarked(self) -> int:
-        """Copies at another offset that no host could know as such: each holds one of the two."""
+        """How many repeats no host could mark, because the two copies lie on different hosts."""
         return sum(map(len, self.places.values())) - len(self.sequences)
 
 
@@ -49,7 +49,7 @@ class Total:
 
     @property
     def records(self) -> int:
-        """Each record once."""
+        """The number of distinct records."""
         return sum(map(len, self.partitions.values()))
 
 
@@ -102,7 +102,7 @@ class Verdict:
 
 
 def judge(total: Total, ledger: Ledger) -> Verdict:
-    """Whether all that the feed's ledger holds is in the sinks, once.
+    """Return the verdict on whether the sinks hold each record of the feed's ledger, once.
 
     A feed sends again only what it had no acknowledgement for, and its ledger says from where
     on. So a copy of a record that was acknowledged before that is one too many.
@@ -111,8 +111,8 @@ def judge(total: Total, ledger: Ledger) -> Verdict:
     acknowledged = ledger.acknowledged
     entitled = acknowledged - ledger.once
     known = len(feed.repeated - entitled)
-    # Which of the unmarked are copies cannot be told where hosts also share records by key: of
-    # those that may be, as many as the feed was entitled to send again are given the benefit.
+    # Where hosts also share records by key, the unmarked repeats cannot be told apart. Excuse as
+    # many of them as the feed was entitled to send again.
     unknown = max(0, feed.unmarked - len(feed.several & entitled))
     return Verdict(
         acknowledged=len(acknowledged),

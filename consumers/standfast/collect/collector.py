@@ -47,7 +47,7 @@ SAY_AGAIN = 30.0
 AWAY_SECONDS = 60.0  # a sink that is away for so long is an alarm
 # A batch that fails its checksum, or cannot be unpacked; the library would go on behind it.
 DAMAGED = ("_BAD_MSG", "_BAD_COMPRESSION", "_NOT_IMPLEMENTED")
-HEALTHY_SECONDS = 30.0  # who runs for so long is not crash-looping, however idle
+HEALTHY_SECONDS = 30.0  # a collector that runs so long is not crash-looping, however idle
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -92,7 +92,7 @@ def leave_for_other_topics(config: Config, stop: Stop, watchdog: Watchdog, secon
             stop.wait(seconds, watchdog, "staying away for other topics")
         if before != topics and not stop:
             textfile.write(noted, topics)
-    except OSError as error:  # a full disk keeps no collector from a sink elsewhere
+    except OSError as error:  # a full disk must not stop a collector whose sink is remote
         say(f"{noted}: {error.strerror}", priority=4)
 
 
@@ -116,7 +116,7 @@ class Collector:
         self.still = Standstill(self.consumer, self.positions)
         self.held: list[Record] = []  # read, not kept yet; without a topic id until it is known
         self.moved: dict[str, str] = {}  # topics whose offsets did not go on where they were
-        self.away_since = 0.0  # the sink: the assignment is paused; 0: it is there
+        self.away_since = 0.0  # since when the sink is away (monotonic); 0: it is there
         self.said, self.hourly = Sparing(SAY_AGAIN), Sparing(HOUR)
         self.began = time.monotonic()
 
@@ -143,7 +143,7 @@ class Collector:
         say(f"stopped: {self.status()}")
 
     def store(self) -> None:
-        """Keep what is held: in one transaction where the sink takes it, else in smaller ones."""
+        """Store the held records: in one transaction if the sink takes it, else in smaller ones."""
         size, pause = len(self.held), PAUSE_FIRST
         while self.held:
             part = self.held[:size]
@@ -185,7 +185,7 @@ class Collector:
             self.ids.doubt()
 
     def sound(self, messages: list[Message]) -> list[Record]:
-        """The messages that are records, without those that follow a damaged one."""
+        """Return the messages' records, leaving out a partition's records after a damaged one."""
         good: list[Record] = []
         damaged: set[Place] = set()
         for message in messages:
@@ -217,9 +217,9 @@ class Collector:
         return good
 
     def identify(self) -> None:
-        """Note of which topics the records are: one made anew has the same name, and other records.
+        """Give each held record its topic id: a topic that was made anew has the same name.
 
-        Raises Unavailable while that is not known.
+        Raises Unavailable while an id is not known.
         """
         if self.held[-1].topic_id:
             return
@@ -235,8 +235,8 @@ class Collector:
     def begin_anew(self) -> None:
         """Read a topic that was made anew from its beginning: no offset of the old one counts."""
         for topic, topic_id in self.ids.changed().items():
-            # Whether these are the old one's last records or the new one's cannot be told. The new
-            # one's come again.
+            # A record without a topic id may be of the old topic or the new one. Drop it: the new
+            # topic's records are read again.
             self.held = [r for r in self.held if r.topic_id or r.topic != topic]
             self.moved.pop(topic, None)
             self.positions.begin_anew(topic, topic_id)
@@ -244,7 +244,7 @@ class Collector:
     # --- what stands still ---
 
     def leave(self, refused: NotSent, part: list[Record]) -> None:
-        """All of `part` was kept but these: their partitions stand still there."""
+        """Note `part` as stored up to the refused records, and pause their partitions there."""
         first = refused.first
         self.positions.stored([r for r in part if r.offset < first.get(r.place, LARGEST)])
         self.held = [r for r in self.held[len(part) :] if r.place not in first]
@@ -283,11 +283,11 @@ class Collector:
         self.positions.committed(error, partitions)
 
     def assigned(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
-        """The group gave us partitions."""
-        # Asked before the assignment asks the same: a late commit in between is no step back.
+        """Take over the partitions that the group assigned to this member."""
+        # Ask for the committed offsets before assign() does, so a late commit is no step back.
         self.positions.begin(partitions)
         consumer.assign(partitions)
-        # A pause lasts in the library though its partitions were another's meanwhile.
+        # The library keeps a partition paused, even if another member owned it meanwhile.
         flow = consumer.pause if self.away_since else consumer.resume
         flow(partitions)
         say(f"assigned: {_named(partitions)}")
@@ -298,12 +298,12 @@ class Collector:
         self.forget(partitions)
 
     def lost(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
-        """The partitions are another's already: a commit would be refused."""
+        """Forget partitions that another member owns already: a commit would be refused."""
         say(f"lost: {_named(partitions)}", priority=4)
         self.forget(partitions)
 
     def forget(self, partitions: list[TopicPartition]) -> None:
-        """What is held of these partitions is read again by their next owner."""
+        """Drop what is held of these partitions: their next owner reads it again."""
         gone = {(p.topic, p.partition) for p in partitions}
         self.held = [r for r in self.held if r.place not in gone]
         self.positions.forget(gone)
@@ -311,7 +311,7 @@ class Collector:
         self.figures.forget(gone)
 
     def status(self) -> str:
-        """One line: what was stored, and how far behind the log this is. Publishes the same."""
+        """Publish the metrics, and return one line: what was stored, and the lag."""
         lag = self.positions.lag()
         self.figures.publish(self.keeper.counts, lag, not self.away_since, len(self.still))
         counts = self.keeper.counts.items()

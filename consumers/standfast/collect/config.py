@@ -35,7 +35,7 @@ class SinkConfig:
 
     @property
     def connect(self) -> dict[str, object]:
-        """What libpq connects with."""
+        """libpq's connection parameters."""
         place = {"host": self.host, "port": self.port, "dbname": self.database, "user": self.user}
         return {**place, **({"passfile": str(self.passfile)} if self.passfile else {})}
 
@@ -61,7 +61,7 @@ class Config:
     format: str | None = None
 
     def open_sink(self, create: bool = True) -> Sink:
-        """The sink, not connected yet; `create` false: only to read."""
+        """Return the sink, not connected yet. With `create` false it is only for reading."""
         if self.sink.kind == "sqlite":
             assert self.sink.path is not None
             return SqliteSink(self.sink.path, self.name, self.instance, self.canary, create)
@@ -102,8 +102,8 @@ def load(path: Path) -> Config:
 
 
 def reader(config: Config, isolation: str = "read_committed") -> Consumer:
-    """A client that reads any partition as a collector does, and is told of its end. It may ask for
-    the group's positions; it joins no group, and never commits.
+    """Return a consumer that reads any partition as a collector does, and reports its end. It can
+    ask for the group's committed offsets, but never joins the group or commits.
     """
     more = {"enable_partition_eof": "true", "isolation_level": isolation}
     return clients.reader(config.group, config.bootstrap, config.consumer, **more)

@@ -17,7 +17,7 @@ LARGEST = "1000000000"  # the brokers decide what is too large, not the library
 
 
 class NotSent(Exception):
-    """These records can be neither stored nor dead letters now; `first` of each partition."""
+    """Some records can be neither stored nor dead letters now. `first`: offset by partition."""
 
     def __init__(self, records: Sequence[Record], reason: str) -> None:
         super().__init__(reason)
@@ -41,9 +41,9 @@ class DeadLetters:
     def send(self, letters: Sequence[tuple[Record, str]]) -> dict[Key, bool]:
         """Produce (record, reason) and wait a while until the brokers have them.
 
-        Returns which they have: True whole, False without what was too large or cannot be read;
-        `error` says why another is not there. A call with the same records again goes on waiting
-        for what is in flight, and sends nothing twice before it was `noted`.
+        Returns the confirmed letters by key: True if whole, False if a part was too large or
+        unreadable. `error` says why another is missing. A second call waits for the records still
+        in flight. No record is sent twice until it was passed to `noted`.
         """
         if self._producer is None:
             self._producer = clients.producer(
@@ -65,7 +65,7 @@ class DeadLetters:
             self._confirmed.pop(key, None)
 
     def _produce(self, record: Record, reason: str, without: int = 0) -> None:
-        """`without`: 1 the value, 2 the key and the headers too: they stay where they are."""
+        """Produce one letter. `without` 1 leaves out the value; 2 also the key and the headers."""
         headers = dead_letter_headers(replace(record, headers=[]), reason[:1000])
         if without:
             size = len(record.value or b"")

@@ -14,7 +14,7 @@ SHOWN = 20.0  # seconds for which a pause is published: longer than from one scr
 
 
 class Figures:
-    """Of the collector `name`; `canary` is the canaries' topic."""
+    """The metrics of the collector `name`; `canary` is the canaries' topic."""
 
     def __init__(self, name: str, canary: str | None) -> None:
         self._name, self._canary = name, canary
@@ -40,7 +40,7 @@ class Figures:
         self._pauses.append((time.monotonic(), longest))
 
     def forget(self, places: Iterable[Place]) -> None:
-        """Another member reads these partitions: what it reads meanwhile is no pause."""
+        """Forget partitions that another member reads now, so that the gap counts as no pause."""
         for place in places:
             self._last.pop(place, None)
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Keeper:
-    """The sink, the dead-letter topic, and who is told of what should never be."""
+    """Writes to the sink and the dead-letter topic, and raises the alarms about both."""
 
     def __init__(self, config: Config) -> None:
         self.config = config
@@ -26,10 +26,10 @@ class Keeper:
         self._hourly = Sparing(HOUR)
 
     def keep(self, part: list[Record]) -> None:
-        """Bring records into the sink, or those it cannot take into the dead-letter topic.
+        """Bring records into the sink, and the unfit ones into the dead-letter topic.
 
         Raises Unavailable; Refused where one of several records is refused; NotSent where one can
-        be neither stored nor a dead letter now. What was kept is known when it comes again.
+        be neither stored nor a dead letter now. A retry skips what was kept.
         """
         config = self.config
         good: list[Record] = []
@@ -55,7 +55,7 @@ class Keeper:
             self._bury(dead)
 
     def _bury(self, dead: list[tuple[Record, str]]) -> None:
-        """Dead letters: confirmed by the brokers, then noted in the sink for the audit."""
+        """Send dead letters, wait for the brokers, then note them in the sink for the audit."""
         known = self.sink.known_dead([record for record, _ in dead])
         dead = [(record, reason) for record, reason in dead if record.id not in known]
         if not dead:
@@ -84,7 +84,7 @@ class Keeper:
             raise NotSent(left, self.letters.error)
 
     def _count(self, written: Written) -> None:
-        """Add up, and raise the alarm for what should never be."""
+        """Add to the counts, and raise an alarm for each conflict and clash."""
         self.counts.update(new=written.new, seen=written.seen, repeats=written.repeats)
         for record in written.conflicts:
             self._conflict(record, "came with another content than is stored: both are kept")

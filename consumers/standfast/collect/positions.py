@@ -18,7 +18,7 @@ ANSWER_SECONDS = 6.0  # a commit that was not answered by then is made again
 RETRY_SECONDS = 0.5
 COMMITTED_SECONDS = 1.0  # how long a new assignment waits to hear where the group stands
 
-# What an offset can be that does not follow the one before it.
+# The ways in which an offset can fail to follow the one before it; see Positions.read.
 GAP, BEYOND, BACK, JUMP = "gap", "beyond", "back", "jump"
 
 
@@ -38,7 +38,7 @@ class Positions:
         self._wait_until = 0.0
 
     def begin(self, partitions: list[TopicPartition]) -> None:
-        """Take over these partitions: reading goes on from where the group stands."""
+        """Take over these partitions: expect each to resume at the group's committed offset."""
         from confluent_kafka import KafkaException
 
         try:
@@ -97,12 +97,12 @@ class Positions:
             self._open.discard(place)
 
     def read(self, record: Record) -> tuple[str, int]:
-        """Note a record that was read; ("", 0) where it follows the one before it.
+        """Note a record that was read. Returns ("", 0) if its offset follows the previous one.
 
-        Else how it does not, and the offset that was expected. GAP: transactions and compaction
-        leave them. BEYOND: the log ends before it; no checksum covers an offset. BACK: it comes
-        before what is stored. JUMP: the log deleted what lies between. This asks nobody: the log's
-        ends are those of the answer that brought the record.
+        Else returns (how, the expected offset or 0). GAP: transactions or compaction left a gap.
+        BEYOND: the offset is past the log's end; no checksum covers an offset. BACK: it is below
+        what is stored. JUMP: the log deleted the records between. No broker is asked: the
+        watermarks are those of the fetch that brought the record.
         """
         place = record.place
         expected = self._reads.get(place)
@@ -148,11 +148,11 @@ class Positions:
                 place = (p.topic, p.partition)
                 self.forget([place])
                 self.go_back(place, 0)
-                self._next[place] = 0, -1  # a position in the old one says nothing
+                self._next[place] = 0, -1  # the old topic's offset means nothing
                 self._open.add(place)
 
     def lag(self) -> int:
-        """Records behind the log's end as last heard, over all our partitions; asks nobody."""
+        """Return the lag in records over all our partitions, from cached high watermarks."""
         from confluent_kafka import KafkaException
 
         behind = 0
@@ -167,7 +167,7 @@ class Positions:
 
 
 def moved(record: Record, how: str, expected: int) -> str:
-    """A sentence for a JUMP, or a step BACK."""
+    """Return the alarm's sentence for a JUMP, or a step BACK."""
     place = f"{record.topic}/{record.partition}"
     if how == JUMP:
         gone = f"offsets {expected} to {record.offset - 1} were deleted before they were read"

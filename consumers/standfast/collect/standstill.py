@@ -1,4 +1,4 @@
-"""Partitions that stand still while the others flow, over one record that cannot be passed by."""
+"""Partitions that stand still at a record that must not be skipped, while the others flow."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Standstill:
             alarm(self._causes[place], f"{place[0]}/{place[1]} {what}")
 
     def try_again(self) -> None:
-        """Read on where a pause is over."""
+        """Resume the partitions whose pause is over."""
         now = time.monotonic()
         for place in [place for place, until in self._paused.items() if until <= now]:
             del self._paused[place]
@@ -81,7 +81,7 @@ class Standstill:
 
 
 def partitions(places: Iterable[Place]) -> list[TopicPartition]:
-    """As the library wants them."""
+    """Return the places as the library's TopicPartitions."""
     from confluent_kafka import TopicPartition
 
     return [TopicPartition(*place) for place in places]

@@ -25,26 +25,26 @@ FIND_COORDINATOR, DESCRIBE_GROUPS = 10, 15
 
 
 def watch(bootstrap: Sequence[str], group: str, name: str) -> None:
-    """Look at the group once a minute, beside all else; members of ours are called "NAME-HOST"."""
+    """Check the group once a minute, in a thread. Our members are called "NAME-HOST"."""
     told = Strangers(group, name)
 
     def look() -> None:
         while True:
             time.sleep(LOOK_SECONDS)
-            with suppress(OSError):  # nobody answers: others tell of that
+            with suppress(OSError):  # no broker answers: other services report that
                 told.look(members(bootstrap, group))
 
     threading.Thread(target=look, daemon=True).start()
 
 
 class Strangers:
-    """Raises an alarm while others than the collector `name` have members in its group."""
+    """Raises an alarm while the group has members that are not of the collector `name`."""
 
     def __init__(self, group: str, name: str) -> None:
         self._group, self._name, self._hourly = group, name, Sparing(HOUR)
 
     def look(self, found: list[tuple[str, str]]) -> None:
-        """These, as `members` has them, are in the group now."""
+        """Raise or end the alarm, given the group's members as `members` returns them."""
         cause = f"stranger-{self._name}"
         strangers = [who for instance, who in found if not instance.startswith(f"{self._name}-")]
         if strangers:
@@ -56,7 +56,7 @@ class Strangers:
 
 
 def members(bootstrap: Sequence[str], group: str) -> list[tuple[str, str]]:
-    """The members of a group: the instance id, "" where it has none, and "CLIENT at ADDRESS".
+    """Return (instance id or "", "CLIENT at ADDRESS") for each member of a group.
 
     Raises OSError where no broker answers, or none that makes sense.
     """

@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 LOOK_SECONDS = 1.0  # how often the controller is asked …
 HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not come
 ANSWER_SECONDS = 1.0
-PATIENCE_SECONDS = 0.5  # what a controller that dies holds up, once
-ONCE_SECONDS = 10.0  # how long a command waits that asks once
+PATIENCE_SECONDS = 0.5  # how long `of` waits for a dead controller, once
+ONCE_SECONDS = 10.0  # how long `topic_id` waits
 METADATA = 3  # the protocol's number of this question
 
 
 class TopicIds:
     """The ids of some topics, asked for in the background once a second.
 
-    The controller answers. It makes the topics too: while it is away, what it said last is true. It
-    is not asked for each batch: when a controller dies, the next one has other work.
+    The controller is asked. Only a controller makes topics, so its last answer holds while it is
+    away. It is not asked for each batch: after a failover, the new controller is busy.
     """
 
     def __init__(self, bootstrap: Sequence[str], topics: Sequence[str]) -> None:
@@ -39,7 +39,7 @@ class TopicIds:
         self._answered: dict[str, float] = {}  # when the question was asked that was answered
         self._asked: Future[dict[str, str]] | None = None
         self._asked_at = -LOOK_SECONDS
-        self._wanted = 0.0  # what was asked before this tells nothing of what was read last
+        self._wanted = 0.0  # an answer to a question asked before this time is stale
         self._silent = False
         self._changed: dict[str, str] = {}
 
@@ -49,16 +49,16 @@ class TopicIds:
         self._look()
 
     def of(self, topic: str) -> str:
-        """The topic's id, as last heard; after a doubt, as heard since.
+        """Return the topic's id as last heard.
 
-        Waits a moment for the answer. Raises Unavailable where none ever came.
+        After `doubt`, waits a moment for a newer answer. Raises Unavailable where none ever came.
         """
         deadline = time.monotonic() + (0.0 if self._silent else PATIENCE_SECONDS)
         self._look()
         while self._answered.get(topic, -1.0) < self._wanted and time.monotonic() < deadline:
             if self._asked:
                 wait([self._asked], timeout=0.05)
-            else:  # the last question failed: whoever asks without a pause takes the CPU
+            else:  # the last question failed: do not spin
                 time.sleep(0.05)
             self._look()
         self._silent = topic in self._ids and self._answered[topic] < self._wanted
@@ -87,7 +87,7 @@ class TopicIds:
             self._asked = self._pool.submit(self._ask)
 
     def _ask(self) -> dict[str, str]:
-        """What the controller says. Raises OSError where it does not answer."""
+        """Return the controller's topic ids by name. Raises OSError if it does not answer."""
         for broker in self._brokers:
             with suppress(OSError):
                 controller, ids = ask(self._kept, broker, self._topics)
@@ -127,13 +127,13 @@ def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str,
     thousand times a second, until the question's time-out.
     """
     asked = compact_array(bytes(16) + compact_text(topic) + b"\0" for topic in topics)
-    # Tagged fields end the header; no topic is to be made, and nobody asks who may do what.
+    # Tagged fields end the header. Do not auto-create topics, or ask for authorized operations.
     content = b"\0" + asked + b"\0\0\0"
     return parse(kept.kafka_answer(address, METADATA, 12, content, ANSWER_SECONDS))
 
 
 def parse(answer: bytes) -> tuple[str, dict[str, str]]:
-    """As ask, of a Metadata answer of version 12; an id is written as librdkafka writes it."""
+    """Parse a Metadata response (version 12) for `ask`. Ids are in librdkafka's notation."""
     from confluent_kafka import Uuid
 
     read = Answer(answer)
@@ -155,7 +155,7 @@ def parse(answer: bytes) -> tuple[str, dict[str, str]]:
             for _ in range(3):  # replicas, in-sync ones, those that are offline
                 read.skip(4 * read.compact_count())
             read.skip(1)
-        read.skip(4 + 1)  # who may do what
+        read.skip(4 + 1)  # authorized operations
         if not error:
             ids[name] = str(uuid)
     return controller, ids

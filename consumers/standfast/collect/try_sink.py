@@ -52,7 +52,7 @@ def attempt(
 ) -> str:
     """Try a sink, and return a sentence that says what it takes. Raises Failure with the remedy.
 
-    Tables that it lacks are made. With `keep` false they are taken back again.
+    Missing tables are made. With `keep` false they are rolled back.
     """
     name = open_sink().name
     try:
@@ -66,7 +66,7 @@ def attempt(
 
 
 def _tried(open_sink: Callable[..., Sink], keep: bool) -> str:
-    """How the sink is. Raises Unavailable, and Failure where it refuses whatever comes."""
+    """Return what the sink takes. Raises Unavailable, or Failure if it refuses every record."""
     try:
         with closing(open_sink(create=False)) as reader:
             reader.open()

@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Do what was asked; returns 0. Raises UserError, Failure."""
-    os.umask(0o022)  # the voter and the guardian, no root, must read what is written here
+    os.umask(0o022)  # the voter and the guardian are not root, and must read these files
     try:
         return _run(args, ensemble.Places())
     except OSError as error:  # a full disk, say
@@ -126,11 +126,11 @@ def narrowed(places: Places, record: Record) -> str:
 
 
 def wipe(places: Places, vote: bool = False) -> Path | None:
-    """Stop the voter, and move its data aside; returns where they are (its snapshots, where both
-    have disks of their own), None where it had none.
+    """Stop the voter and move its data aside. Returns their new folder (the snapshots' folder, if
+    snapshots and log are on different disks), or None if it had no data.
 
     An empty voter does not vote (db.autocreate=false): empty ones could elect an empty tree. With
-    `vote` it does, once: right only where every other voter of its ensemble has the tree.
+    `vote` it votes once, which is safe only where every other voter of its ensemble has the tree.
     """
     _systemctl("stop", UNIT)
     # As the gate does: the snapshots first, and each on its own file system.
@@ -152,7 +152,7 @@ def wipe(places: Places, vote: bool = False) -> Path | None:
 
 
 def whole(places: Places) -> None:
-    """Take the record away. What runs is left alone: it runs with all voters already."""
+    """Remove the record of the narrowing. No restart: the voter runs with all voters already."""
     there = places.record() is not None
     files = (places.dropin, places.narrowed / RECORD, places.narrowed / PROPERTIES)
     for path in (*files, places.left_out):
@@ -163,7 +163,7 @@ def whole(places: Places) -> None:
 
 
 def _copy(places: Places) -> Path | None:
-    """Copy the data (not myid) to a folder of their own beside them."""
+    """Copy the data (not myid) to a new folder beside them. Returns it; None without data."""
     to = places.home / f"before-last-stand-{time.strftime(STAMP)}"
     for place in (places.data, places.log):
         if place.exists():
@@ -181,7 +181,7 @@ def _numbers(settings: dict[str, str]) -> set[int]:
 
 
 def _say(line: str, crit: bool = False) -> None:
-    """To the system log: an operator's command runs it, no unit."""
+    """Write to the system log: this runs as an operator's command, not as a unit."""
     syslog.openlog("standfast", facility=syslog.LOG_DAEMON)
     syslog.syslog(syslog.LOG_CRIT if crit else syslog.LOG_NOTICE, line)
 

@@ -39,12 +39,12 @@ class Record:
     zxid: int
 
     def dump(self) -> str:
-        """As it lies in its file."""
+        """Return the record as its file's JSON."""
         return json.dumps(asdict(self)) + "\n"
 
     @classmethod
     def load(cls, text: str) -> Record:
-        """The opposite of dump; ValueError where it is none."""
+        """Parse what `dump` returned. Raises ValueError if `text` is no record."""
         try:
             c = json.loads(text)
             voters = tuple(sorted(map(int, c["voters"])))
@@ -100,14 +100,14 @@ def look(
     at: int | None = None,
     others: Sequence[str] = (),
 ) -> dict[str, Any]:
-    """What a voter is, holds and runs with:
+    """Return the state of this voter. Raises Failure if its data cannot be read.
 
-    {"id", "record": {…} or null, "mode": "leader", "follower" or "" where it serves nobody,
-     "members": [numbers it runs with, where it serves], "holds": whether it has data, "fault": why
-     they cannot be used, "epoch", "zxid": the last of its data, "logged": the last of its log (-1:
-     none), "at": the checksum of transaction `at`, null where its logs do not hold it, "changes":
-     those after `after`, "hears": those of `others` ("host:port") whose machine answers, with a
-     refusal too}
+    "id"; "record": {…} or null; "mode": "leader", "follower", or "" if it does not serve;
+    "members": the voters it serves with; "holds": whether it has data; "fault": why the data are
+    unusable; "epoch" and "zxid": the last in its data; "logged": the last zxid in its log (-1:
+    none); "at": the checksum of transaction `at`, null if no log holds it; "changes": the changes
+    after `after`; "hears": the `others` ("host:port") whose machine accepts or refuses a
+    connection.
     """
     settings, record = places.settings(), places.record()
     number = voter(settings)
@@ -157,7 +157,7 @@ def voter(settings: dict[str, str]) -> int:
 
 
 def _epoch(places: Places) -> int:
-    """The last epoch in which it followed or led; -1 for none."""
+    """Return the last epoch in which the voter followed or led; -1 for none."""
     try:
         return int((places.data / "currentEpoch").read_text())
     except (OSError, ValueError):

@@ -1,7 +1,7 @@
 """Send records that must not be lost: from a CSV or JSON-lines file, or a generator of trades.
 
-Ends with 0 only where every record was acknowledged by two machines and, with --ledger, that
-is on disk here too; otherwise it says how many and which were not.
+Exits with 0 only if two machines acknowledged every record and, with --ledger, the ledger on disk
+says so. Otherwise it says how many records were not acknowledged, and which.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from standfast.feed.sources import Row
 
-SHOWN = 20  # bad rows that are said one by one
+SHOWN = 20  # bad rows that are reported one by one
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -89,7 +89,7 @@ def run(args: argparse.Namespace) -> int:
         except StandfastError:
             feed.close(0)
             if feed.ledger is not None and feed.ledger.runs == 1:
-                args.ledger.unlink()  # begun for nothing: the next try would be refused for it
+                args.ledger.unlink()  # still empty, and it would block the next try
             raise
         if args.metrics:
             stack.enter_context(published(feed, args.metrics))

@@ -35,7 +35,7 @@ SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so
 SYNC_RECORDS = 5_000  # … or of so many
 AGAIN_SECONDS = 0.2  # what the client library gave back is sent again after so long
 
-# A record with one of these can never be sent; all other errors pass.
+# A record with one of these errors can never be sent; all other errors are temporary.
 REFUSALS = ("MSG_SIZE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD")
 
 
@@ -69,10 +69,10 @@ class Feed:
     ) -> None:
         """Begin to feed; nothing is sent yet.
 
-        `ledger`: the file that keeps what was acknowledged; `resume` goes on from it.
-        `drain`: seconds that close() waits for what is not acknowledged yet. `stop` is asked
-        while send() waits for room: where it says yes, send() gives up.
-        Raises UserError for settings or a ledger that would not do.
+        `ledger`: the file that keeps what was acknowledged; `resume` goes on from it. `drain`:
+        seconds that close() waits for what is not acknowledged yet. send() calls `stop` while it
+        waits for room, and gives up if that returns true. Raises UserError for settings or a ledger
+        that would not do.
         """
         from confluent_kafka import KafkaException
 
@@ -93,18 +93,18 @@ class Feed:
         self._answered = 0  # acknowledged, refused, or acknowledged in vain
         self.pauses = Pauses()
         self.error: str | None = None  # why it can send no more
-        self.refused = Gather()  # what the brokers will never take
+        self.refused = Gather()  # sequences that the brokers will never take
         self.unnoted = Gather()  # acknowledged, but the ledger could not keep it
         self._sent, self._confirmed = Gather(), Gather()
         self._lines: list[str] = []  # acknowledged, and not in the ledger yet
         self._numbers: list[int] = []
-        self._flying: dict[int, _Record] = {}  # with the client library
-        self._again: dict[int, _Record] = {}  # given back by it, to be sent again
+        self._flying: dict[int, _Record] = {}  # in flight in the client library
+        self._again: dict[int, _Record] = {}  # failed in the library, to be sent again
         self._again_at = 0.0
-        self._noted = False  # in the ledger, that some are sent again
+        self._noted = False  # whether the ledger has its "# again" line
         self._broken = False  # the producer met a fatal error
         self._closing = threading.Event()
-        self._lock = threading.Lock()  # who hands a record to the producer holds it
+        self._lock = threading.Lock()  # held while a record is handed to the producer
         self._refusal = KafkaException
         self._bootstrap = bootstrap
         self._producer = clients.producer(self.settings, bootstrap)
@@ -122,9 +122,9 @@ class Feed:
     ) -> int:
         """Hand over one record, and return its sequence number. Waits where the queue is full.
 
-        `event_time` is in Unix milliseconds, now where it is None. `sequence` is the next one
-        where it is None; given, it is for the caller to keep unique. Raises Failure where the
-        feed can send no more.
+        `event_time` is in Unix milliseconds, now where it is None. `sequence` defaults to the next
+        number; a caller that passes it must keep it unique. Raises Failure where the feed can send
+        no more.
         """
         number = self.next_sequence if sequence is None else sequence
         when = time.time_ns() // 1_000_000 if event_time is None else event_time
@@ -145,7 +145,7 @@ class Feed:
         while not self.error:
             try:
                 with self._lock:
-                    # What was given back goes first, or it would come after what follows it.
+                    # Records to be sent again go first, or later records would overtake them.
                     if not self._again and not self._broken:
                         self._hand_over(number, record)
                         return
@@ -203,7 +203,7 @@ class Feed:
             partition, offset = message.partition(), message.offset()
             self.pauses.acknowledged(partition, latency)
             self._numbers.append(number)
-            # A retry that the broker had already: it does not say under which offset.
+            # For a retry that it had already, the broker gives no offset.
             offset = -1 if offset is None or offset < 0 else offset
             check = checksum(number, record.key, record.value)
             self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f} {check:x}")
@@ -212,8 +212,8 @@ class Feed:
             self._answered += 1
             clients.log("feed").error("record %d can never be sent: %s", number, error.str())
         else:
-            # message.timeout.ms=0 does not cover all: while all brokers start, the library finds
-            # the topic without partitions and gives its records back; after a fatal error, all.
+            # message.timeout.ms=0 does not cover everything. The library fails records while all
+            # brokers start (the topic seems to have no partitions), and after a fatal error.
             clients.log("feed").warning("given back, to be sent again: %s", error.str())
             self._again[number] = record
             self._again_at = time.monotonic() + AGAIN_SECONDS
@@ -244,7 +244,7 @@ class Feed:
             self.error = f"{type(error).__name__}: {error}"
 
     def _serve(self, seconds: float) -> None:
-        """Let the library call back. Here it also raises a fatal error of its producer, once."""
+        """Serve the library's callbacks. A fatal error, raised once, marks the producer broken."""
         from confluent_kafka import KafkaException
 
         try:
@@ -261,7 +261,7 @@ class Feed:
         from confluent_kafka import KafkaException
 
         if self._broken:
-            # It takes nothing more, and has given back what it had not sent yet.
+            # A broken producer takes nothing more, and has given back what it had not sent.
             self._again.update(self._flying)
             self._flying.clear()
             self._producer = clients.producer(self.settings, self._bootstrap)

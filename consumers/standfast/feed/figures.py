@@ -29,7 +29,7 @@ def published(feed: Feed, path: Path) -> Iterator[None]:
     finally:
         over.set()
         thread.join()
-        with suppress(OSError):  # that it could not be written was said
+        with suppress(OSError):  # a failure to write it was logged already
             path.unlink()
 
 

@@ -14,9 +14,9 @@ no checksum. The offset is -1 where the broker had the record already and did no
 `# again` says that from here on records may have been sent a second time, as they may in a run
 after the first.
 
-What stands in it was flushed to disk before anybody was told. A line with # is written only when
-all above it is on disk: so what a power cut left behind the last one may have holes. It ends at
-the first; a record whose line is lost is sent again, under the same number.
+Each line is flushed to disk before its record counts as acknowledged. A # line is written only when
+all above it is on disk, so a power cut can leave holes only after the last # line. The ledger ends
+at the first hole. A record whose line is lost is sent again, under the same number.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Ledger:
 
 
 def checksum(number: int, key: bytes | None, value: bytes | None) -> int:
-    """What tells the content of record `number` from another one."""
+    """Return the CRC-32 of a record's sequence number, key and value."""
     return crc32(value or b"", crc32(key or b"", number & 0xFFFFFFFF))
 
 
@@ -110,7 +110,7 @@ def read_ledger(path: Path) -> Ledger:
 
 
 def read_head(path: Path) -> Ledger:
-    """Whose ledger it is, and nothing of what it holds. Raises UserError where it is none."""
+    """Return a Ledger of the first line only. Raises UserError if the file is no ledger."""
     if path.is_fifo():
         raise UserError(str(path), "is a pipe, not a ledger")
     try:
@@ -133,7 +133,7 @@ def read_head(path: Path) -> Ledger:
 
 
 def acknowledgements(path: Path, ledger: Ledger | None = None) -> Iterator[Acknowledgement]:
-    """Each acknowledgement in the order they were written; `ledger` gets its `runs` and `end`.
+    """Yield the acknowledgements in file order, and update `ledger.runs` and `ledger.end`.
 
     What follows the first hole in an end that was not flushed is left out (see above). Raises
     UserError where a line is damaged that had been flushed.
@@ -175,8 +175,8 @@ class LedgerWriter:
     def __init__(self, path: Path, feed: str, topic: str, source: str, resume: bool) -> None:
         """Begin the ledger at `path`, or go on with it where `resume`.
 
-        Raises UserError where it exists and resume is false, or the other way round, where it
-        belongs to another topic or source, where another feed holds it, or it cannot be written.
+        Raises UserError if the file exists without `resume`, is missing with `resume`, belongs to
+        another topic or source, is locked by another feed, or cannot be written.
         """
         self._file: BinaryIO | None = None
         try:
@@ -223,24 +223,24 @@ class LedgerWriter:
         self._file.write("".join(f"{line}\n" for line in lines).encode())
 
     def again(self) -> None:
-        """From here on records may have been sent a second time. On disk when this returns."""
+        """Note that records may be sent twice from here on, and flush that to disk."""
         self._mark("again")
         self.sync()
 
     def _mark(self, what: str) -> None:
-        """A line with #, for which all above it must be on disk."""
+        """Write a # line. Everything above it must be on disk already."""
         assert self._file is not None
         now = time.time_ns() // 1_000_000
         self._file.write(f"# {what} {self.ledger.runs} {now}\n".encode())
 
     def sync(self) -> None:
-        """Flush to the disk. Raises OSError where that fails: then nothing of it counts."""
+        """Flush to disk. Raises OSError if that fails: the unflushed lines do not count then."""
         assert self._file is not None
         self._file.flush()
         os.fdatasync(self._file.fileno())
 
     def close(self) -> None:
-        """Let go of the file. What no `sync` has flushed does not count, nor does its error."""
+        """Close the file, ignoring errors. Lines that no `sync` flushed do not count."""
         if self._file is not None:
             with contextlib.suppress(OSError):
                 self._file.close()
@@ -248,7 +248,7 @@ class LedgerWriter:
 
 
 def _torn_header(path: Path) -> bool:
-    """A feed was killed before its ledger's first line was whole: nothing was sent yet."""
+    """Whether a feed was killed before its ledger's first line was whole, so sent nothing."""
     with path.open("rb") as file:
         head = file.read(4096).rstrip(b"\0")
     return b"\n" not in head and MAGIC.encode().startswith(head[: len(MAGIC)])

@@ -23,7 +23,7 @@ class Pauses:
         self.slowest = 0.0
 
     def sent(self) -> None:
-        """A record was sent. What connecting takes is in `slowest`, it is no pause."""
+        """Note that a record was sent. The time to connect counts in `slowest`, not as a pause."""
         if self._began is None:
             self._began = time.monotonic()
 
@@ -44,7 +44,7 @@ class Pauses:
         self._count += 1
 
     def end(self, outstanding: int) -> None:
-        """The feed ended; a pause that lasts to the end, with records outstanding, counts."""
+        """Note the feed's end. With records outstanding, the pause up to now counts."""
         since = self._last or self._began
         if outstanding and since is not None:
             self.longest = max(self.longest, time.monotonic() - since)

@@ -1,7 +1,7 @@
 """What the feed command sends: rows of a CSV or JSON-lines file, or made-up trades.
 
 A row's number is that of its first line, and becomes the record's sequence number: the same row has
-the same number whenever the source is read again, whatever became of those before it.
+the same number whenever the source is read again, whatever became of earlier rows.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ if TYPE_CHECKING:
 
     from standfast.feed.ledger import Ledger
 
-LONGEST = 1 << 26  # bytes of a line: no record is so large, and what has no lines ends here
-FIELD = 1 << 20  # characters of a CSV's field: as far as a quote that nobody closed can reach
+LONGEST = 1 << 26  # bytes of a line at most: more than any record; stops input without lines
+FIELD = 1 << 20  # characters of a CSV field at most: bounds a quote that is never closed
 
 
 @dataclass(slots=True)
 class Row:
-    """One record to be, or why it cannot be one: then `problem` names the line.
+    """A row to send. If it cannot be sent, `problem` names the line and says why.
 
-    `lines`: how many of the file it takes; the numbers of the others stay unused.
+    `lines`: how many lines of the file the row spans; only the first one's number is used.
     """
 
     sequence: int
@@ -95,7 +95,7 @@ def csv_rows(file: BinaryIO, name: str, key: str | None, event_time: str | None)
 
 
 def _columns(reader: Iterator[list[str]], name: str) -> list[str]:
-    """The header line's names. Raises UserError where rows could not be told by them."""
+    """Return the header line's column names. Raises UserError if they are unusable."""
     try:
         columns = next(reader, [])
         "".join(columns).encode()
@@ -129,9 +129,9 @@ def json_rows(file: BinaryIO, name: str, key: str | None, event_time: str | None
 
 
 def _lines(file: BinaryIO, name: str) -> Iterator[bytes]:
-    """The lines of a text, without the mark that some programs put before the first one.
+    """Yield the lines of a text, without a leading byte order mark.
 
-    Raises UserError where it is none, Failure where it cannot be read to its end.
+    Raises UserError for UTF-16 or an overlong line, Failure where it cannot be read to its end.
     """
     try:
         line = file.readline(LONGEST).removeprefix(b"\xef\xbb\xbf")
@@ -171,10 +171,10 @@ def _said(error: Exception) -> str:
 def unsent(
     rows: Iterator[Row], ledger: Ledger, name: str, stop: Callable[[], object] = lambda: False
 ) -> Iterator[Row]:
-    """Those of `rows` that `ledger` does not hold as acknowledged.
+    """Return the rows that `ledger` does not hold as acknowledged.
 
-    Reads up to the last acknowledged one first, and raises UserError where one of these is no
-    longer what was sent under its number. A row that was never sent may have been mended.
+    Reads up to the last acknowledged row first, and raises UserError where an acknowledged row is
+    no longer what was sent under its number. A row that was never sent may have been mended.
     """
     last = ledger.acknowledged.last() or 0
     left: list[Row] = []
@@ -202,9 +202,10 @@ def unsent(
 
 
 def unix_ms(value: object) -> int:
-    """Milliseconds of a whole number (already milliseconds) or an ISO 8601 time (UTC if bare).
+    """Return the Unix ms of a whole number (already milliseconds) or an ISO 8601 time (UTC if
+    bare).
 
-    Raises ValueError for anything else, and for what would be a time of 1970 to 1973: seconds.
+    Raises ValueError for anything else, and for a number that looks like seconds (1970 to 1973).
     """
     try:
         number = int(str(value))
@@ -240,7 +241,7 @@ def opened(path: str) -> Iterator[BinaryIO]:
 
 
 def beginning(path: str, known: str) -> str:
-    """How a ledger of version 1 names this input: by the hash of as much as it did in `known`."""
+    """Return a version 1 ledger's name for this input: a hash of as many bytes as in `known`."""
     if path == "-" or not known.startswith("file "):
         return "standard input"
     with opened(path) as file:

@@ -1,4 +1,4 @@
-"""The start gate of a broker: holds its copies against what ZooKeeper says of them.
+"""The start gate of a broker: compares its copies with what ZooKeeper says of them.
 
 It decides with standfast.gate.decide. While it waits it tells the gates of the other brokers what
 is damaged here (/standfast/gates): after a power cut on all, each may wait for the others.
@@ -30,19 +30,19 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 ADDRESS = "STANDFAST_BROKER"  # its own "host:port"; no option, which an older gate would refuse
-GATES = "/standfast/gates"  # a node for each gate that waits: its damaged partitions
+GATES = "/standfast/gates"  # a node for each waiting gate, listing its damaged partitions
 PATIENCE = 5.0  # seconds for one answer of ZooKeeper's: a busy machine's may take three
-HEARD = 2.0  # and for another broker's, which is asked again and again
+HEARD = 2.0  # seconds for another broker's answer; it is asked again and again
 EVERY = 1.0  # seconds between two looks
-FASTER = 5 * EVERY  # seconds more, where others change what this one wants to change
-LINGERS = 2 * EVERY  # seconds that what it told can be read once it goes
+FASTER = 5 * EVERY  # seconds past the deadline, where others change the same in-sync set
+LINGERS = 2 * EVERY  # seconds that this gate's node stays for other gates to read
 
 
 @dataclass(frozen=True)
 class Seen:
-    """Every partition by name: its state, whether its topic is compacted, and whether it is flushed
-    record by record. The registered brokers' addresses, and what their gates told, by number.
-    `cluster` is the id of Kafka's cluster, "" where no broker ever started.
+    """What ZooKeeper says. By partition: its state, whether its topic is compacted, and whether
+    each record is flushed. By broker id: the registered address, and the damaged partitions that
+    its gate `told` of. `cluster` is Kafka's cluster id, "" if no broker ever started.
     """
 
     states: dict[str, registered.State] = field(default_factory=dict)
@@ -78,7 +78,7 @@ def run(args: argparse.Namespace) -> int:
             )
             return 1
         faults = _faults(data, args.broker_id, seen, everything)
-        # The deadline begins here: what was read may be large.
+        # The deadline begins here: reading the data may have taken long.
         why = _cleared(client, args.broker_id, args.deadline, ask, seen, faults)
         if ADDRESS in os.environ and args.broker_id in seen.brokers and not (why or faults):
             _make_room(client, args.broker_id, os.environ[ADDRESS])
@@ -102,8 +102,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 def look(client: KazooClient, flush: bool) -> Seen:
-    """What ZooKeeper says of the copies and the brokers; `flush` is what holds where a topic does
-    not say. Raises registered.errors(), also where a topic goes while it is read: ask again.
+    """Return what ZooKeeper says of partitions and brokers. `flush` is the default for a topic.
+    Raises registered.errors(), also if a topic is deleted meanwhile: ask again.
     """
     from kazoo.exceptions import NoNodeError
 
@@ -154,7 +154,7 @@ def _address(broker: Mapping[str, Any]) -> str:
 
 
 def _faults(data: Data, me: int, seen: Seen, everything: bool) -> dict[str, Fault]:
-    """By partition, of the copies that are in sync, and of those that lie here without being so."""
+    """Return the faults by partition, of in-sync replicas and of any other copy on this disk."""
     names = {name for name, state in seen.states.items() if me in state.isr}
     names |= set(data.partitions()) & seen.states.keys()
     found = {
@@ -177,7 +177,7 @@ def _cleared(
 ) -> str:
     """Take this broker out of the in-sync sets that it could spoil, and wait for the others.
 
-    "" once it may start, else why it may not. `patience` in seconds.
+    Returns "" once the broker may start, else why it may not. `patience` is in seconds.
     """
     deadline, saying, against = time.monotonic() + patience, Sparing(patience), set(seen.states)
     while True:
@@ -188,7 +188,7 @@ def _cleared(
             break
         cuts = {name: what for name, what in steps.items() if isinstance(what, set)}
         if not [n for n, to in cuts.items() if _cut(client, me, n, seen.states[n], to)]:
-            # Where somebody else was faster another look will do.
+            # If somebody else changed an in-sync set first, look again.
             if late and (not cuts or time.monotonic() >= deadline + FASTER):
                 return _refusal(steps, faults)
             waits = _waits(steps)
@@ -222,14 +222,14 @@ def _steps(
 
 
 def _answering(brokers: Mapping[int, str]) -> frozenset[int]:
-    """Who of the registered brokers answers: after a power cut the old registrations last on."""
+    """Return the registered brokers that answer: old registrations outlast a power cut."""
     return frozenset(questions.each(questions.kafka_metadata, brokers, HEARD))
 
 
 def _cut(
     client: KazooClient, me: int, name: str, state: registered.State, to: Collection[int]
 ) -> bool:
-    """Whether the in-sync set was cut down. It is said before, so that it can be put back."""
+    """Cut the in-sync set down to `to`; return whether that worked. Logs the old set first."""
     say(f"gate: {name}: in sync are {_numbers(state.isr)}; from now on {_numbers(to)}", 4)
     try:
         done = registered.cut(client, me, name, state, to, PATIENCE)
@@ -242,11 +242,11 @@ def _cut(
 
 
 def _make_room(client: KazooClient, me: int, address: str) -> None:
-    """Take away the registration from before the machine died. An ensemble that stood still gives
-    each old session its whole time again, and a broker that meets its own ends with NodeExists.
+    """Remove this broker's registration from before the machine died. A restarted ensemble renews
+    each old session, and a broker that finds its own registration exits with NodeExists.
 
-    Only while the machine of each registered broker is up, and no broker listens yet: a controller
-    would take this whole copy out of the in-sync sets first, and might keep a dead one.
+    Acts only while the machine of each registered broker is up, and no broker listens yet: a
+    controller would take this whole copy out of the in-sync sets first, and might keep a dead one.
     """
     try:
         brokers = map(_address, _nodes(client, "/brokers/ids").values())
@@ -267,7 +267,7 @@ def _tell(client: KazooClient, me: int, faults: Collection[str]) -> None:
 
 
 def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> str:
-    """Put aside what is damaged; "", or all that could not be."""
+    """Put aside what is damaged. Returns "", or the faults that could not be put aside."""
     done, errors = [], []
     for fault in faults:
         try:
@@ -283,7 +283,7 @@ def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> 
 
 
 def _waits(steps: Mapping[str, Step | set[int]]) -> str:
-    """For what it waits, and how many partitions each wait is about."""
+    """Return what the gate waits for, with the number of partitions for each wait."""
     counts = Counter(what.value for what in steps.values() if isinstance(what, Step))
     counts.pop(Step.START.value, None)
     return "; ".join(f"{what} ({count} partitions)" for what, count in sorted(counts.items()))
@@ -312,7 +312,7 @@ def _some(what: list[str]) -> str:
 
 
 def _asked(ask: Callable[[], Seen], deadline: float) -> Seen | str:
-    """The first answer; or, from the deadline on, why there was none."""
+    """Return the first answer of `ask`, or the last error if the deadline passes."""
     for _ in turns(deadline - time.monotonic(), 0.05):
         try:
             return ask()

@@ -1,8 +1,8 @@
 """Whether a broker may believe its host's clock: retention deletes by it, on every copy.
 
 The broker writes a checkpoint every five seconds while it runs, so that its file tells until when
-it ran. A clock that was right then and is right now has gone on since, by less than the outage that
-the inventory promises to outlast.
+it ran. A right clock has advanced since then, by less than the outage that the inventory promises
+to outlast.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ if TYPE_CHECKING:
     import argparse
 
 CHECKPOINT = "replication-offset-checkpoint"
-WORD = "clock-is-right"  # the operator's: touched, it says that the clock was right then
-# Seconds that a clock may be behind: what is written by it is deleted so much earlier, and there is
-# a day to spare. After a power cut there may be no time server, and all three hosts would wait.
+WORD = "clock-is-right"  # the operator touches this file to say that the clock is right
+# Seconds that a clock may be behind. Its records are deleted that much earlier, and there is a day
+# to spare. After a power cut there may be no time server, and all three hosts would wait.
 BACK = 3600.0
 DAY = 86400.0
 EVERY = 1.0  # seconds between two looks
 
 
 def wrong(now: float, known: Sequence[float], outage: float) -> str:
-    """Why `now` is not to be believed, "" where it is: one of the `known` times is at most `outage`
-    seconds ago, or none is known. All in Unix seconds.
+    """Return why `now` cannot be trusted. Returns "" if no time is `known`, or one lies at most
+    `outage` seconds before `now` or BACK seconds after it. Times are in Unix seconds.
     """
     if not known or any(-BACK <= now - at <= outage for at in known):
         return ""
@@ -66,7 +66,7 @@ def _known(data: Path, home: Path) -> list[float]:
         try:
             found.append(path.stat().st_mtime)
         except OSError:
-            continue  # a broker that never ran; nobody said so
+            continue  # the broker never ran, or the operator touched no file
     return found
 
 

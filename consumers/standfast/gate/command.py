@@ -47,16 +47,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """0 where the server may start."""
+    """Run the gate. Returns 0 if the server may start, else 1."""
     if args.kind == "zookeeper":
-        if args.id is None:  # the first units did not say it
+        if args.id is None:  # older unit files pass no --id
             args.id = _written(args.data / "myid")
         return voter.run(args)
     return 1 if clock.holds(args) else broker.run(args)
 
 
 def _written(myid: Path) -> int:
-    """A voter's number, from where ZooKeeper reads it as well."""
+    """Return the voter's number from ZooKeeper's myid file. Raises Failure."""
     try:
         return int(myid.read_text())
     except (OSError, ValueError) as error:

@@ -24,9 +24,9 @@ class Step(Enum):
 
 @dataclass(frozen=True)
 class Others:
-    """The other brokers, by number: who is `registered` in ZooKeeper (a dead one is, until its
-    session ends), who `answers` when asked directly, and whose gate waits and says that its copy
-    of this partition is `whole`.
+    """The other brokers, by id. `registered`: in ZooKeeper; a dead broker is, until its session
+    ends. `answers`: when asked directly. `whole`: the broker's gate waits, and says that its copy
+    of this partition is whole.
     """
 
     registered: Brokers = ()
@@ -35,11 +35,11 @@ class Others:
 
 
 def step(me: int, in_sync: Brokers, damaged: bool, others: Others, late: bool) -> Step | set[int]:
-    """What broker `me` does about one partition before it starts.
+    """Decide what broker `me` does about one partition before it starts.
 
-    `in_sync` are the brokers of its in-sync set. `damaged`: the copy of `me` is. `late`: it waited
-    for the others long enough. Returns a Step; or a set of brokers, to which the in-sync set has to
-    be cut down first: then look again.
+    `in_sync`: the in-sync replicas. `damaged`: whether its own copy is damaged. `late`: whether it
+    has waited long enough. Returns a Step; or a set of brokers, to which the in-sync set has to be
+    cut down first: then look again.
     """
     rest = set(in_sync) - {me}
     led = rest & set(others.registered)

@@ -1,6 +1,6 @@
-"""What a start gate tells: that a server is held back, and that it is no more.
+"""A start gate's alarms: that a server is held back, and that it is released.
 
-A gate lives for one start. What the one before told lies in a file, for people as well.
+A gate lives for one start. A file keeps its alarm for the next gate, and for people.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ def tell(home: Path, cause: str, sentence: str) -> None:
 
 
 def over(home: Path, cause: str, sentence: str) -> None:
-    """Tell the end of what `tell` told, where it did."""
+    """End the alarm of `cause`, if `tell` raised one."""
     with suppress(OSError):
         _file(home, cause).unlink()
         ended(cause, sentence)

@@ -1,4 +1,4 @@
-"""The start gate of a voter: whether its data are whole, and whether the ensemble is still its."""
+"""A voter's start gate: are its data whole, and is it still a member of the ensemble?"""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     import argparse
 
 PATIENCE = 2.0  # seconds for one answer
-QUICK = 1.0  # seconds for an answer that every start waits for: one who lives needs 0.01
-LEFT_OUT = 20.0  # seconds that a voter waits to be of the ensemble before it says that it is not
+QUICK = 1.0  # seconds for an answer that every start waits for: a live voter needs 0.01
+LEFT_OUT = 20.0  # seconds that a voter waits to be taken back before it reports being left out
 EVERY = 1.0  # seconds between two looks
 CAUSE = "gate-zookeeper"
 
@@ -64,7 +64,7 @@ def _refilled(
             f"{fault}; start the others first: once they serve, its data are put aside and it "
             "gets theirs"
         )
-    # The snapshots first: without them the logs left behind are damage, and not the reverse.
+    # Move the snapshots first: logs without snapshots count as damage, the reverse does not.
     stamp, to = time.strftime(STAMP), []
     for place in dict.fromkeys(places):
         if place.exists():
@@ -75,11 +75,11 @@ def _refilled(
 
 
 def _left_out(args: argparse.Namespace, others: list[str]) -> str:
-    """Why the voter must not start where a last stand left it out; "" where none did.
+    """Return why the voter must not start, if a last stand left it out; else "".
 
     Its data are from before that last stand. With other such voters it would form a second
-    ensemble. Voters that take it back serve with all its partners of the record already; those of
-    a later last stand do not.
+    ensemble. Voters that take it back already serve with all its partners in the record; the voters
+    of a later last stand do not.
 
     The finding is noted on the disk, since the voter that serves may be away at the next start.
     """

@@ -25,8 +25,8 @@ def cluster(client: KazooClient, patience: float) -> str:
 
 
 def stranger(data: Path, known: str) -> str:
-    """Why the broker must not start; "" where its data are of the cluster `known`, or it has none.
-    Raises OSError where they cannot be read.
+    """Return why the broker must not start; "" if it has no data, or data of cluster `known`.
+    Raises OSError if the data cannot be read.
     """
     try:
         lines = (data / "meta.properties").read_text(encoding="utf-8").splitlines()

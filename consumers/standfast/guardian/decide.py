@@ -5,8 +5,8 @@ guardian on that copy's host then lets the topic be written with one (min.insync
 record flushed before it is acknowledged (flush.messages=1). It puts back what it found, topic by
 topic, once the copies are there again.
 
-It looks at what is, again and again (level, not edge): whoever hung, was restarted or was mistaken
-is put right by the next look. docs/architecture.md has the decision as a table.
+The decision is level-triggered: the next look corrects a guardian that hung, restarted or erred.
+docs/architecture.md has the decision as a table.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from standfast.supervision import some
 # How long the quorum must have shown that brokers are missing, in seconds. A survivor's own session
 # may end with the ZooKeeper server that it was connected to; it is back within this time.
 BELIEF = 1.2
-# And how long where none of them has answered since this broker started. Hosts whose power comes
-# back, or brokers that are started together, are registered within half a minute of each other: the
-# first of them is no survivor.
+# The same in seconds, if no missing broker has answered since this broker started. After a power
+# cut or a joint start, brokers register within half a minute of each other: the first one up is no
+# survivor.
 STARTING = 60.0
 
 ALONE = {"min.insync.replicas": "1", "flush.messages": "1"}
@@ -37,8 +37,8 @@ Do = Literal["nothing", "lower", "hold", "restore"]
 
 @dataclass(frozen=True)
 class Topic:
-    """A topic: what is set on itself; of each partition, the in-sync set and who has a copy (broker
-    ids).
+    """A topic: its `own` settings, and for each partition the broker ids of the in-sync replicas
+    and of all replicas.
     """
 
     own: Settings
@@ -57,13 +57,13 @@ class Record:
     topics: Mapping[str, Change]
 
     def dump(self) -> bytes:
-        """As it lies in ZooKeeper."""
+        """Return the record as the JSON that ZooKeeper stores."""
         content = {"survivor": self.survivor, "since": self.since, "topics": self.topics}
         return json.dumps(content, sort_keys=True).encode()
 
     @classmethod
     def load(cls, data: bytes) -> Record:
-        """The opposite of dump; ValueError where it is none."""
+        """Parse what `dump` returned. Raises ValueError if `data` is no record."""
         try:
             content = json.loads(data)
             topics = {str(t): dict(own) for t, own in content["topics"].items()}
@@ -76,10 +76,10 @@ class Record:
 class Sight:
     """One look, after a sync(), at brokers by their ids.
 
-    `registered`: who is. `silent`: who is not, and does not answer when asked directly either; for
-    how many seconds every look has shown that. One that is missing alone is not asked, and not
-    listed. `met`: who has answered since this guardian's broker started. `record`: of a last stand.
-    `topics`: all of them; of interest while there is a record, or somebody is dead.
+    `registered`: the brokers in ZooKeeper. `silent`: for each broker that is neither registered nor
+    answers, the seconds for which every look has shown that; a single missing broker is neither
+    asked nor listed. `met`: the brokers that have answered since this one started. `record`: of a
+    last stand. `topics`: every topic; read only while there is a record or a dead broker.
     """
 
     registered: frozenset[int]
@@ -93,11 +93,10 @@ class Sight:
 class Action:
     """What to do, and why in a sentence.
 
-    `topics` are the settings to set on each topic itself. `record` is what must lie in ZooKeeper:
-    before the first of them is lowered, and after the last is put back (None: nothing). `alone` are
-    the lowered topics' partitions of which one copy lives, by whose it is. `waiting` names
-    partitions: while there are such, those that nobody can lead; afterwards those whose copies are
-    not in sync yet.
+    `topics`: the settings to set on each topic. `record`: what ZooKeeper must hold before the first
+    topic is lowered, or after the last is restored (None: nothing). `alone`: the broker of each
+    lowered partition that has one live copy. `waiting`: while `alone` has entries, the partitions
+    that nobody can lead; afterwards, the partitions that lack in-sync replicas.
     """
 
     do: Do
@@ -109,16 +108,16 @@ class Action:
 
 
 def dead(brokers: Collection[int], seen: Sight, noted: bool = False) -> bool:
-    """Whether all of them are dead for certain. Where none of them has answered since this broker
-    started they may be starting as well, unless their death was `noted` before.
+    """Whether all `brokers` are dead for certain. If none has answered since this broker started,
+    they may be starting too, and get STARTING seconds unless their death was `noted` before.
     """
     seconds = min((seen.silent.get(number, 0.0) for number in brokers), default=0.0)
     return seconds >= (BELIEF if noted or seen.met.intersection(brokers) else STARTING)
 
 
 def alone(topic: Topic, seen: Sight, noted: bool) -> dict[int, int]:
-    """The partitions of which one copy lives, by number: whose that is. All others lie on brokers
-    that are dead for certain; `noted`: the record names the topic.
+    """Return {partition: broker} for each partition with one live replica, whose other replicas are
+    dead for certain. `noted`: whether the record names the topic.
     """
     found = {}
     for number, replicas in enumerate(topic.replicas):
@@ -129,13 +128,13 @@ def alone(topic: Topic, seen: Sight, noted: bool) -> dict[int, int]:
 
 
 def teller(seen: Sight, record: Record) -> int:
-    """Whose guardian tells of a last stand: the survivor's; where that one is gone, the first's."""
+    """Return the broker whose guardian raises the alarms: the survivor, else the lowest id."""
     there = seen.registered
     return record.survivor if record.survivor in there else min(there, default=record.survivor)
 
 
 def decide(me: int, default: int, seen: Sight, at: float) -> Action:
-    """What the guardian of broker `me` does now: it lowers for its own copies, restores for all.
+    """Return the action of broker `me`'s guardian. It lowers for its own copies, restores for all.
 
     `default` is the brokers' own min.insync.replicas; `at` is now, Unix seconds.
     """
@@ -164,13 +163,13 @@ def decide(me: int, default: int, seen: Sight, at: float) -> Action:
 
 
 def _restore(record: Record, default: int, seen: Sight) -> Action:
-    """Each topic whose partitions have their copies in sync; the record is kept for the others."""
+    """Return the action that restores each topic in sync again; the rest stay in the record."""
     there = {name: saved for name, saved in record.topics.items() if name in seen.topics}
     left = {name: saved for name, saved in there.items() if _lacking(name, saved, default, seen)}
     changes: dict[str, Change] = {}
     for name in sorted(there.keys() - left.keys()):
         own = seen.topics[name].own
-        # What somebody has set meanwhile is theirs.
+        # Leave alone a setting that somebody changed meanwhile.
         if mine := {k: v for k, v in there[name].items() if own.get(k) == ALONE[k] != v}:
             changes[name] = mine
     if not left:
@@ -208,7 +207,9 @@ def _lowered(
 
 
 def _lacking(name: str, saved: Change, default: int, seen: Sight) -> list[str]:
-    """The partitions without the living copies in sync that the topic wanted, or that it has."""
+    """Return the partitions with fewer live in-sync replicas than the saved min ISR, or than their
+    number of replicas if that is lower.
+    """
     least = _min_isr({k: v for k, v in saved.items() if v is not None}, default)
     topic = seen.topics[name]
     return [

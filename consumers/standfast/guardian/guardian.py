@@ -1,10 +1,10 @@
 """Let the last copy of a partition take writes alone, and put back what was there when another is
 back.
 
-Every half second ZooKeeper is asked, after a sync(), who is registered. While more than one broker
-is missing they are asked directly as well; and each other one until it has answered once since this
-host's broker started. standfast.guardian.decide decides. One runs on each host: whatever they
-change they change by version, in transactions.
+Every half second the guardian asks ZooKeeper, after a sync(), which brokers are registered. While
+more than one is missing, it asks the missing ones directly. It also asks each registered broker
+until that has answered once since this host's broker started. standfast.guardian.decide decides.
+One guardian runs on each host; each makes its changes in transactions, by version.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ QUIET = 15.0  # seconds without ZooKeeper that are not worth a line: it boots, o
 
 @dataclass(frozen=True)
 class Config:
-    """guardian.toml. `brokers` are all of the cluster, by id as "host:port"; `flush`: whether every
-    broker flushes each record anyway; `started` is a file that each start of this host's broker
-    writes anew; `shown` one that is there while a last stand lasts.
+    """guardian.toml. `brokers`: every broker's "host:port", by id. `flush`: whether every broker
+    flushes each record anyway. `started`: a file that each start of this host's broker rewrites.
+    `shown`: a file that exists while a last stand lasts.
     """
 
     broker_id: int
@@ -65,7 +65,7 @@ def run(args: argparse.Namespace) -> int:
     """Guard until SIGTERM."""
     config = textfile.read(args.config, Config)
     stop = Stop().install()
-    # Its own ZooKeeper first: it lives as long as its broker does.
+    # This host's voter comes first: it lives as long as this host's broker does.
     client = clients.zookeeper(config.zookeeper, timeout=SESSION, steadfast=True)
     client.start_async()
     try:
@@ -76,18 +76,18 @@ def run(args: argparse.Namespace) -> int:
 
 
 class Guardian:
-    """The loop. What it remembers is since when others are silent, whom its broker has met, and
-    what it has said; all else it looks at anew.
+    """The guardian's loop. It remembers since when brokers are silent, which brokers have answered,
+    and what it has said. It reads all else anew at each look.
     """
 
     def __init__(self, config: Config, client: KazooClient) -> None:
         self.config = config
         self.registry = Registry(client)
         self._others = frozenset(config.brokers) - {config.broker_id}
-        self._silent: dict[int, float] = {}  # since when (monotonic) every look showed them so
+        self._silent: dict[int, float] = {}  # since when (monotonic) each broker is silent
         self._looked = self._knew = time.monotonic()  # the last look, and the last whole turn
-        self._start: int | None = None  # of its broker
-        self._met: frozenset[int] = frozenset()  # who has answered since
+        self._start: int | None = None  # when this host's broker started (ns)
+        self._met: frozenset[int] = frozenset()  # the brokers that answered since then
         self._saying = Sparing(HOUR)
         self._log = Log(config.broker_id, config.journal)
         self._shown: Record | None = None
@@ -120,12 +120,12 @@ class Guardian:
             publish("guardian", [known, sample("guardian_lowered_topics", lowered)])
 
     def turn(self) -> Action:
-        """One look, and what follows from it. Raises Unknown."""
+        """Look once, act on the decision, and return the action. Raises Unknown."""
         began, seen = self._look()
         if seen.record is not None or any(dead([number], seen) for number in seen.silent):
             seen = self.registry.whole(seen)
             if time.monotonic() - began > TOO_LATE:
-                # A large cluster's take long. They are changed by version; who lives is asked anew.
+                # Reading many topics is slow. Their versions guard them; ask anew who lives.
                 began, again = self._look()
                 seen = replace(again, topics=seen.topics)
         me, default = self.config.broker_id, self.config.min_insync_replicas
@@ -140,8 +140,8 @@ class Guardian:
         return action
 
     def _look(self) -> tuple[float, Sight]:
-        """When it began (monotonic), and who lives. What earlier looks have shown counts no more
-        after one that failed or was late.
+        """Return when the look began (monotonic), and which brokers live. A look that failed or
+        came late resets the seconds of silence.
         """
         began = time.monotonic()
         before, self._silent = self._silent, {}
@@ -162,9 +162,9 @@ class Guardian:
         return began, replace(seen, silent=seconds, met=met)
 
     def _meet(self, missing: frozenset[int], registered: frozenset[int]) -> frozenset[int]:
-        """Which brokers answer when they are asked directly: the missing ones, and whom this host's
-        has not met since it started. A registration may be from before a power cut on all; an
-        answer is of now.
+        """Ask the missing brokers, and the registered ones not met since this broker started.
+        Returns the ids that answer. A registration may date from before a power cut on all hosts;
+        an answer proves that a broker lives now.
         """
         start = _written(self.config.started)
         if start != self._start:
@@ -174,21 +174,21 @@ class Guardian:
         return answering
 
     def _ask(self, brokers: frozenset[int]) -> frozenset[int]:
-        """Which of them answer."""
+        """Return the ids of the `brokers` that answer."""
         addresses = {number: self.config.brokers[number] for number in brokers}
         return frozenset(questions.each(questions.kafka_metadata, addresses, ANSWER))
 
     def _sync(self, action: Action) -> None:
-        """Where its broker holds the last copy of a partition the disk is synced: when that begins,
-        and once by each process. Whoever lowered may have died, or not have heard that it
-        succeeded.
+        """Sync the disk if this broker holds a partition's last copy: when that begins, and once in
+        each guardian process. The guardian that lowered the topic may have died, or may not have
+        heard that it succeeded.
         """
         before, self._alone = self._alone, self.config.broker_id in action.alone.values()
         if self._alone and not self.config.flush and (action.do == "lower" or not before):
             threading.Thread(target=sync, args=(self.config.data,), daemon=True).start()
 
     def _show(self, record: Record | None) -> None:
-        """The record as a file, for whoever looks at this host: a deploy must not begin now."""
+        """Keep a file with the record while there is one: a deploy must not begin then."""
         if record == self._shown:
             return
         path = self.config.shown
@@ -204,8 +204,8 @@ class Guardian:
 
 
 def sync(data: Path) -> None:
-    """Everything in the data's file system on the disk: what was acknowledged without a flush is
-    now the only copy.
+    """Flush the file system of `data` to disk: what was acknowledged without a flush is now the
+    only copy. A failure raises an alarm.
     """
     began = time.monotonic()
     libc = ctypes.CDLL(None, use_errno=True)
@@ -217,7 +217,7 @@ def sync(data: Path) -> None:
         finally:
             os.close(folder)
     except OSError as error:
-        # A cause of its own: within the hour of the last stand's first alarm it would not be told.
+        # Its own cause: under the last stand's cause the alarm would be held for an hour.
         alarm("disk", f"{data} could not be synced, and holds the only copy: {error.strerror}")
         return
     say(f"guardian: {data} is on the disk ({time.monotonic() - began:.1f} s)", 4)

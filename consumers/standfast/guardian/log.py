@@ -1,6 +1,6 @@
 """What a guardian says of a last stand: alarms, each of a state and then of its end, and a journal.
 
-The journal is its memory as well: whoever told of a state before a restart tells its end after it.
+The journal is its memory as well: after a restart, a guardian still ends the alarms that it raised.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from standfast.supervision import HOUR, Sparing, alarm, over, say, some
 
 
 def states(action: Action) -> dict[str, str]:
-    """What stands after an action, a sentence for each cause of an alarm."""
+    """Return the alarms that stand after an action, as {cause: sentence}."""
     record, waiting = action.record, some(action.waiting)
     if record is None:
         return {}
@@ -37,8 +37,8 @@ class Log:
         self._told = _told(journal)  # causes whose end was not told
 
     def take(self, seen: Sight, action: Action) -> None:
-        """Tell what stands, once an hour, where it is this guardian's to tell; and its end, where
-        this guardian told of it. Note what was done.
+        """Raise the standing alarms once an hour, if this guardian is the teller. End the alarms
+        that it raised and that are over. Note in the journal what was done.
         """
         before, stand = set(self._told), states(action)
         for cause in sorted(self._told - stand.keys()):
@@ -47,7 +47,7 @@ class Log:
             self._told.remove(cause)
         if action.record is not None and teller(seen, action.record) == self._me:
             for cause, sentence in stand.items():
-                # Others that are offline are news; those that catch up are others all the time.
+                # Other offline partitions are news; the lagging ones change all the time.
                 if self._saying.now(cause, sentence if cause == "offline" else ""):
                     alarm(cause, sentence)
                     self._told.add(cause)
@@ -55,8 +55,8 @@ class Log:
             self._note(action)
 
     def _note(self, action: Action) -> None:
-        """A line of the journal, on the disk before the next look; neither the change nor the alarm
-        waits for a disk.
+        """Append a line to the journal and flush it. This comes last, so that neither the change
+        nor the alarm waits for a disk.
         """
         line = {
             "at": round(time.time(), 3),

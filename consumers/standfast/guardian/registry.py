@@ -25,7 +25,7 @@ CHUNK = 200  # topics in one transaction: far below ZooKeeper's limit of 1 MB
 
 
 class Unknown(Exception):
-    """What ZooKeeper holds could not be seen, or changed, now: one sentence."""
+    """ZooKeeper could not be read or changed just now. The message is one sentence."""
 
 
 class Registry:
@@ -37,7 +37,7 @@ class Registry:
         self._record: int | None = None  # the record's version, None where there is none
 
     def look(self) -> Sight:
-        """Who is registered, and the record; not the topics. Raises Unknown."""
+        """Return the registered brokers and the record, without topics. Raises Unknown."""
         if not self._client.connected:
             raise Unknown("not connected to any that serves")
         try:
@@ -50,8 +50,8 @@ class Registry:
             raise Unknown(_words(error)) from error
 
     def whole(self, seen: Sight) -> Sight:
-        """The same with every topic; and with the record as it is by now: another guardian may have
-        changed it while the brokers were asked. Raises Unknown.
+        """Return `seen` with every topic, and with the record read again: another guardian may have
+        changed the record while the brokers were asked. Raises Unknown.
         """
         try:
             found = self._client.get_async(RECORD)
@@ -61,10 +61,10 @@ class Registry:
 
     def apply(self, action: Action) -> None:
         """Make an action's changes: the record is written before anything is lowered, and changed
-        or taken away after all that is put back.
+        or taken away after the topics are restored.
 
-        Whatever was changed by another meanwhile makes it fail, whole. Raises Unknown, also where
-        no answer comes in time: it may be made nevertheless, and the next look shows it.
+        A concurrent change fails the whole transaction. Raises Unknown, also on a time-out: the
+        change may have been made all the same, and the next look shows that.
         """
         changes = list(action.topics.items())
         try:
@@ -75,9 +75,9 @@ class Registry:
             for number, chunk in enumerate(chunks):
                 transaction = self._client.transaction()
                 if action.do == "lower" and action.record is not None:
-                    # Nothing is lowered for a broker that is not registered. That it is the
-                    # registration that was looked at is not proved (each begins with version 0),
-                    # and need not be: a broker that was restarted meanwhile is as alone.
+                    # Lower nothing for a broker that is not registered. This may be a newer
+                    # registration than the one looked at (each begins with version 0). That does no
+                    # harm: a broker that restarted meanwhile is just as alone.
                     transaction.check(f"/brokers/ids/{action.record.survivor}", ANY)
                     if number == 0:
                         self._note(transaction, action.record)
@@ -103,7 +103,7 @@ class Registry:
     def _commit(self, transaction: Any) -> None:
         from kazoo.exceptions import KazooException
 
-        # While it connects again kazoo would keep it, and send it whenever that succeeds.
+        # While reconnecting, kazoo would queue the transaction and send it at any later time.
         if not self._client.connected:
             raise Unknown("the connection was lost")
         answers = transaction.commit_async().get(timeout=PATIENCE)
@@ -111,7 +111,7 @@ class Registry:
             raise Unknown(f"somebody else changed it first ({wrong!r})")
 
     def _note(self, transaction: Any, record: Record | None) -> None:
-        """The record as it is to be, by the version that was looked at."""
+        """Add the record's change to the transaction, guarded by the version last read."""
         if self._record is None:
             if record is not None:
                 transaction.create(RECORD, record.dump())

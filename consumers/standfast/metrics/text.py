@@ -79,7 +79,7 @@ def publish(
 
 
 def write(path: Path, content: str) -> None:
-    """Write a file for everybody to read, by a rename. A failure is said once an hour and raises
+    """Write a file for everybody to read, by a rename. A failure is logged once an hour and raises
     nothing: no work stops for its metrics.
     """
     partial = path.with_name(f".{path.name}.new")

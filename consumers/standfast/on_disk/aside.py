@@ -9,11 +9,10 @@ STAMP = "%Y%m%dT%H%M%S"  # for time.strftime: names a folder of what was put asi
 
 
 def put_aside(path: Path, aside: Path, name: str) -> Path:
-    """Move a file or a folder into `aside`/`name`; returns the folder that it is in now.
+    """Move a file or a folder into `aside`/`name`; return the folder that now holds it.
 
-    Where `aside` is on another file system it goes into the folder damaged-`name` beside it: a
-    move has to be one step, and a copy would stop at the first sector that cannot be read. Raises
-    OSError.
+    Where `aside` is on another file system the target is damaged-`name` beside `path`: a move has
+    to be one step, and a copy would stop at the first sector that cannot be read. Raises OSError.
     """
     try:
         return _moved(path, aside / name)

@@ -37,7 +37,7 @@ class Content:
         return self._held[begin - self._begin : end - self._begin]
 
     def find(self, what: bytes, begin: int) -> int:
-        """Where `what` lies first, from byte `begin` on; -1 where it does not."""
+        """Return the first position of `what` from byte `begin` on, or -1."""
         for at in range(begin, self._size, WINDOW):
             found = self[at : at + WINDOW + len(what) - 1].find(what)
             if found >= 0:
@@ -63,7 +63,7 @@ class Content:
             return self._size if error.errno == errno.ENXIO else begin
 
     def _read(self, begin: int, end: int) -> bytes:
-        """At least up to `end`. What lies behind a bad sector is asked for when it is needed."""
+        """Return the bytes from `begin` to at least `end`. A bad sector past `end` is no error."""
         pieces, at, most = [], begin, max(end, begin + WINDOW)
         while at < end:
             piece = os.pread(self._file, most - at, at)

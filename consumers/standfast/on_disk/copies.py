@@ -30,7 +30,7 @@ from standfast.on_disk.segments import Damaged, batches, checkpoint, end_of, seg
 if TYPE_CHECKING:
     import argparse
 
-CLEAN = ".kafka_cleanshutdown"  # where it lies, Kafka recovers nothing at its start
+CLEAN = ".kafka_cleanshutdown"  # if this file exists, Kafka recovers nothing at its start
 
 
 @dataclass(frozen=True)
@@ -79,11 +79,11 @@ class Data:
     def fault(
         self, partition: str, compacted: bool, flushed: bool, everything: bool = False
     ) -> Fault | None:
-        """What is wrong with the copy of `partition`, None where nothing is.
+        """Return what is wrong with the copy of `partition`, or None.
 
-        Read are the segments that Kafka's own recovery would read, the last one in any case; with
-        `everything` all. A compacted topic has gaps in its offsets, another has none. One that is
-        not flushed record by record may end early after a power cut: that was accepted.
+        Reads the segments that Kafka's own recovery would read, and always the last; with
+        `everything`, all segments. Only a `compacted` topic may have gaps in its offsets. A topic
+        that is not `flushed` record by record may end early after a power cut.
         """
         folder = self.folder / partition
         found = segments(folder) if folder.is_dir() else []
@@ -124,8 +124,8 @@ class Data:
         return all(at and partition not in at for at in (self._high, self._flushed))
 
     def tail(self, partition: str, fault: Fault | None = None) -> tuple[int, int]:
-        """The epoch of the last batch of a copy, or of its part before `fault` (-1: it has none),
-        and the offset after it.
+        """Return (leader epoch of the last batch, next offset) of a copy, or of its part before
+        `fault`. The epoch is -1 if there is no batch.
         """
         found = segments(self.folder / partition)
         since, position = (fault.since, fault.position) if fault else (None, 0)
@@ -142,12 +142,12 @@ class Data:
         return -1, int(found[0].stem) if found else 0
 
     def high(self, partition: str) -> int:
-        """The high watermark that the copy last knew, as far as it noted it (every 5 s)."""
+        """Return the copy's checkpointed high watermark (written every 5 s); 0 if there is none."""
         return self._high.get(partition, 0)
 
     def noted(self, partition: str) -> int:
-        """The last leader's epoch that the copy knows of, -1 for none. A leader notes its own
-        before it takes a record, and a log that retention emptied keeps its last one.
+        """Return the last leader epoch that the copy knows of, -1 for none. A leader notes its
+        epoch before it takes a record, and a log that retention emptied keeps its last epoch.
         """
         try:
             path = self.folder / partition / "leader-epoch-checkpoint"
@@ -174,20 +174,20 @@ class Data:
         )
 
     def mend(self, fault: Fault, aside: Path) -> str:
-        """Take what is damaged out of the copy, so that Kafka fetches it anew; says what it did.
+        """Take what is damaged out of the copy, for Kafka to refetch. Returns what was done.
 
-        What lies before the damage stays. Only for a copy that may not lead, or of which somebody
-        decided that it leads without the rest. Raises OSError.
+        What lies before the damage stays. Only for a copy that may not lead, or that an operator
+        lets lead without the rest. Raises OSError.
         """
-        # Without it Kafka looks at the end of each log, and cuts what is torn.
+        # Without this file Kafka checks the end of each log, and cuts what is torn.
         (self.folder / CLEAN).unlink(missing_ok=True)
         if fault.since is None:
             return f"{fault}: what is missing is fetched from its leader"
         name, moved, to = time.strftime(STAMP), 0, aside
-        # First, since the disk may be full: without it a copy that leads would lack this part.
+        # Save the whole part first: on a full disk, a copy that leads would otherwise lack it.
         whole = _whole(fault.since, fault.position) if fault.position else None
         files = [path for path in fault.since.parent.iterdir() if path.is_file()]
-        # From the end on, and each log behind its indexes: wherever this stops, the rest is known.
+        # Last segment first, and indexes before their log: an interrupted run can be resumed.
         for path in sorted(files, key=_place, reverse=True):
             if path != whole and _place(path)[0] >= fault.since.stem:
                 to = put_aside(path, aside / fault.partition, name)
@@ -204,8 +204,8 @@ def _place(path: Path) -> tuple[str, bool]:
 
 
 def _whole(damaged: Path, size: int) -> Path:
-    """The first `size` bytes of a segment, or as many as can be read, in a file beside it that is
-    on the disk. Kafka cuts off a batch that is not whole.
+    """Copy the first `size` bytes of a segment, or as many as can be read, to a flushed file beside
+    it. Returns that file. Kafka cuts off a batch that is not whole.
     """
     partial = damaged.with_suffix(".whole")
     with damaged.open("rb") as file, partial.open("wb") as out:

@@ -1,4 +1,4 @@
-"""Where everything lies on a host. The controller knows the same by cluster/files/layout.py."""
+"""Where everything lies on a host. cluster/files/layout.py has the controller's copy."""
 
 from pathlib import Path
 

@@ -1,7 +1,8 @@
 """Kafka's log on the disk: the batches of a segment, and whether they are whole.
 
 Read as Kafka 3.9 writes them (record batch, magic 2). A batch's checksum covers its records, and
-not its base offset, its length and its leader's epoch: those are held against their neighbours.
+not its base offset, its length and its leader's epoch: these three are checked against the
+neighbouring batches.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def segments(partition: Path) -> list[Path]:
 def batches(
     path: Path, check: bool = True, position: int = 0, acknowledged: int | None = None
 ) -> Iterator[Batch]:
-    """The batches of a segment, from `position` on; without `check` their checksums are not read.
+    """Yield a segment's batches from byte `position` on; `check` verifies their checksums.
 
     Ends at the torn end that a power cut leaves: the last batch is shorter than it says, or what
     was never written reads as zeros. Kafka mends that itself. Such zeros may lie inside the last
@@ -78,8 +79,8 @@ def batches(
 
 
 def _batch(data: Content, position: int, least: int, epoch: int, check: bool) -> Batch | None:
-    """The batch at `position`, None where the end is torn. `least` and `epoch` are what its offset
-    and its leader's epoch are at least. Raises Damaged.
+    """Return the batch at `position`, None at a torn end. `least` and `epoch` are the lowest valid
+    base offset and leader epoch. Raises Damaged.
     """
     end = len(data)
     if end - position < LEAST:
@@ -162,8 +163,8 @@ def end_of(path: Path) -> int:
 
 
 def checkpoint(path: Path) -> dict[str, int]:
-    """One of Kafka's checkpoint files: an offset by partition ("trades-0"); none where it is
-    missing or torn (Kafka writes them anew).
+    """Return a Kafka checkpoint file's offsets by partition ("trades-0"). Returns {} if the file is
+    missing or torn (Kafka writes it anew).
     """
     try:
         lines = path.read_text(encoding="utf-8").splitlines()[2:]

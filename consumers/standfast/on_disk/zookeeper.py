@@ -30,11 +30,11 @@ MARK = b"B"
 
 
 def fault(data: Path, log: Path) -> str:
-    """Why a voter must not start on these data; "" where it may. `data` and `log` are the
+    """Return why a voter must not start on these data; "" where it may. `data` and `log` are the
     directories of the snapshots and of the transaction log (their version-2).
 
-    Looked at is what a start reads: the newest snapshot that was written to its end, and the logs
-    from it on; what cannot be read is damage. Empty is well: such a voter waits for a leader.
+    Checks what a start reads: the newest complete snapshot, and the logs from there on. What cannot
+    be read is damage. No data is no fault: an empty voter waits for a leader.
     """
     try:
         return _fault(data, log)
@@ -75,8 +75,8 @@ def last(data: Path, log: Path) -> int:
 
 
 def logged(log: Path) -> int:
-    """The last transaction of its log; -1 where there is none: what it has, a leader sent whole, or
-    it is empty. Raises OSError.
+    """Return the last zxid in the transaction log. Returns -1 if there is none: the voter is empty,
+    or has only a leader's snapshot. Raises OSError.
     """
     for path in reversed(_by_zxid(log, "log.")):  # the newest may have been begun, and hold nothing
         if zxids := [zxid for zxid, _ in transactions(path)]:
@@ -152,8 +152,8 @@ def _path(body: bytes) -> str:
 
 
 def unborn(log: Path) -> Path | None:
-    """The newest log, where not even its first bytes reached the disk: ZooKeeper does not start on
-    it. Its first flush was not over, so that nothing in it was acknowledged.
+    """Return the newest log if not even its header reached the disk, else None. ZooKeeper does not
+    start on such a log. Its first flush never ended, so nothing in it was acknowledged.
     """
     try:
         for path in _by_zxid(log, "log.")[-1:]:
@@ -188,7 +188,7 @@ def _zxid(path: Path) -> int:
 
 
 def _ended(path: Path) -> bool:
-    """Whether a snapshot ends as one does: all that ZooKeeper asks (SnapStream.isValidSnapshot)."""
+    """Whether a snapshot has its end mark: all that SnapStream.isValidSnapshot checks."""
     with _content(path) as content:
         size = len(content)
         return size >= LEAST and content[size - len(SEALED) : size] == SEALED
@@ -206,7 +206,7 @@ def _sealed(path: Path) -> bool:
 
 
 def _log(path: Path, zxids: dict[int, Path]) -> str:
-    """What is wrong with a log, "" where nothing is; the zxids that it holds go out of `zxids`."""
+    """Return what is wrong with a log, or "". Removes the log's zxids from `zxids`."""
     with _content(path) as content:
         end = len(content)
         if end < FILE.size:
@@ -238,8 +238,8 @@ def _log(path: Path, zxids: dict[int, Path]) -> str:
 
 
 def _hides(content: Content, begin: int, expected: int) -> bool:
-    """Whether what seems torn only has a wrong length: with another one it is whole (its content
-    from `begin` on, and its checksum `expected`), or a whole transaction lies behind.
+    """Whether a transaction that seems torn only has a wrong length: a stretch from `begin` on has
+    the checksum `expected`, or a whole transaction follows.
     """
     checksum, done = 1, begin
     for at in _marks(content, begin):

@@ -24,7 +24,7 @@ LONGEST = 60.0  # seconds of a pause that a plot shows: a quiet night would flat
 
 
 class Plot(NamedTuple):
-    """`path` draws it in a box of 100 by 100, whose upper edge is `top`; `peak` is the highest."""
+    """A plot. `path` draws it in a box of 100 by 100; `top` is the scale, `peak` the top value."""
 
     path: str
     top: float
@@ -50,7 +50,7 @@ def place(sight: Sight, at: float) -> float:
 
 
 def page(config: Config, sight: Sight, live: bool = False) -> str:
-    """The whole page. A `live` one fetches itself anew, and says so where it cannot."""
+    """Return the page's HTML. A `live` page reloads itself, and says so if that fails."""
     events = merged(sight.events)
     marks = {
         (MARKED[one.kind], round(2 * place(sight, one.at)) / 2): one

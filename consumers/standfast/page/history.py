@@ -19,7 +19,7 @@ from standfast.timeline.events import Event, event
 
 PATIENCE = 10.0  # seconds for one answer
 SCRAPE = 15  # seconds
-POINTS, FINE = 240, 5760  # of a plot; of what events are read from: each scrape of a day
+POINTS, FINE = 240, 5760  # points of a plot; points for finding events (a day's scrapes)
 NOW = '{__name__=~"standfast_.+|ALERTS", __name__!="standfast_event_timestamp_seconds"}'
 RUNG = "min(standfast_cluster_state and on (host) time() - standfast_probe_timestamp_seconds < 60)"
 UNSTORED = (
@@ -37,8 +37,8 @@ WARNINGS = 'ALERTS{alertstate="firing", raised_by="prometheus"}'
 
 
 def ask(address: str, expression: str, **span: float) -> list[dict[str, Any]]:
-    """The series that the Prometheus at "address:port" answers with: of now, or of a span (`start`,
-    `end`, `step`, in seconds). Raises OSError.
+    """Query the Prometheus at "address:port", and return the series. `span` (`start`, `end`,
+    `step`, in seconds) makes it a range query. Raises OSError.
     """
     path = f"/api/v1/query{'_range' if span else ''}?{urlencode({'query': expression, **span})}"
     try:
@@ -62,7 +62,7 @@ def samples(address: str, expression: str) -> list[Sample]:
 
 
 def sight(config: Config, since: float) -> Sight:
-    """The cluster now, and since a time (Unix seconds) or since it is watched."""
+    """Return the cluster's state and its history `since` (Unix s). Errors become complaints."""
     try:
         return _sight(config, since, time.time())
     except OSError as error:
@@ -110,7 +110,7 @@ def runs(points: Series, step: float) -> list[tuple[float, float, int]]:
 
 
 def changes(states: list[tuple[float, float, int]]) -> Iterator[Event]:
-    """An event wherever the cluster came to another rung."""
+    """Yield an event for each change of the cluster's state."""
     for (_, _, before), (at, _, state) in pairwise(states):
         if state != before:
             yield event(at, "state", f"from {STATES[before]} to {STATES[state]}")

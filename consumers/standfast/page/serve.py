@@ -50,7 +50,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 class Server(ThreadingHTTPServer):
-    """Listens at "address:port"; `look` gives the sight since a time. Raises Failure."""
+    """Listens at "address:port". `look(since)` returns the Sight to show. Raises Failure."""
 
     def __init__(self, address: str, config: Config, look: Callable[[float], Sight]) -> None:
         self.config, self.look = config, look
@@ -81,7 +81,7 @@ class _Request(BaseHTTPRequestHandler):
             self.send_error(HTTPStatus.NOT_FOUND)
 
     def do_POST(self) -> None:
-        # A browser at the other end of an SSH tunnel comes from here too, and names an origin.
+        # A browser behind an SSH tunnel has this machine's address too, but sends an Origin.
         own = self.client_address[0] == self.server.server_address[0]
         try:
             body = self.rfile.read(max(0, min(MOST, int(self.headers["Content-Length"]))))
@@ -109,4 +109,4 @@ class _Request(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
     def log_message(self, *_: Any) -> None:
-        """A wall asks every ten seconds: that is no news."""
+        """Log nothing: a wall display asks every ten seconds."""

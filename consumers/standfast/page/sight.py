@@ -14,7 +14,7 @@ Series = list[tuple[float, float]]  # Unix seconds and value
 
 
 def subject(labels: Mapping[str, str]) -> list[str]:
-    """What one of Prometheus' alerts is about, by its labels."""
+    """Return the host, topic, service or the like that a Prometheus alert's labels name."""
     return [labels[k] for k in ("host", "machine", "topic", "service", "collector") if k in labels]
 
 
@@ -65,7 +65,7 @@ class Sight:
 
     @classmethod
     def of(cls, tree: dict[str, Any]) -> Sight:
-        """Of its own JSON. Raises KeyError or TypeError where that is something else."""
+        """Return the Sight in its JSON form `tree`. Raises KeyError or TypeError if malformed."""
         events = [Event(**{**one, "hosts": tuple(one["hosts"])}) for one in tree["events"]]
         samples = [Sample(*one) for one in tree["samples"]]
         return cls(**{**tree, "samples": samples, "events": events})

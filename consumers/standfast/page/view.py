@@ -73,11 +73,11 @@ class View:
         return [one for one in found if labels.items() <= one.labels.items()]
 
     def most(self, name: str, **labels: str) -> float | None:
-        """The highest of them; None where there is none."""
+        """Return the highest value of the samples with these labels, or None."""
         return max((one.value for one in self.all(name, **labels)), default=None)
 
     def state(self) -> str:
-        """One of STATES. A machine that is cut off sees too little: the best view counts."""
+        """Return one of STATES. The best view counts: a machine that is cut off sees too little."""
         rung = min((int(one.value) for one in self.all("cluster_state")), default=len(STATES) - 1)
         rows = [*self.consumers().values(), *map(self._disk, self.config.brokers)]
         ill = any(cell.tone == "bad" for row in rows for cell in row)
@@ -89,7 +89,7 @@ class View:
         return list(dict.fromkeys(n for n, row in rows if any(c.tone == "bad" for c in row)))
 
     def alarms(self) -> Iterator[tuple[str, str, str, Advice]]:
-        """Cause, where, tone and advice of each alarm that stands; those that wake first."""
+        """Yield (cause, where, tone, advice) of each standing alarm, the critical ones first."""
         found: dict[tuple[str, str], set[str]] = defaultdict(set)
         for one in self._by_name["alarm_active"]:
             if one.value:
@@ -102,7 +102,7 @@ class View:
             yield cause, ", ".join(sorted(where)), tone, self._advice(cause)
 
     def _advice(self, cause: str) -> Advice:
-        """Its row of the runbook, with what the alarm itself said last."""
+        """Return the cause's row of the runbook, with the alarm's own latest sentence."""
         rows = self.config.runbook
         fit = (row for row in rows if re.fullmatch(re.sub("[A-Z]+", ".+", row.cause), cause))
         row = next(fit, None) or next(row for row in rows if row.cause == "other")
@@ -115,7 +115,7 @@ class View:
         return replace(row, do=row.do.replace("UNIT", cause.partition("-")[2]))
 
     def machines(self) -> Rows:
-        """Broker, in sync, leads, voter and services of each."""
+        """Return a row for each machine: broker, replicas in sync, leaders, voter, services."""
         return {n: [*self._broker(n), self._voter(n), self._units(n)] for n in self.config.machines}
 
     def _broker(self, name: str) -> list[Cell]:
@@ -150,7 +150,7 @@ class View:
         return Cell("a roll is due", "warn") if due else Cell("all run", "good")
 
     def consumers(self) -> Rows:
-        """Where each runs, and its lag in records and in time."""
+        """Return a row for each consumer: where it runs, its lag in records and in time."""
         return {name: self._consumer(name) for name in self.config.consumers}
 
     def _consumer(self, name: str) -> list[Cell]:
@@ -202,7 +202,7 @@ class View:
         if name not in self.config.brokers:
             return [room, NOTHING]
         rate = max(self.config.bytes_per_day, recent)
-        if free + used >= rate * self.config.days:  # retention deletes before
+        if free + used >= rate * self.config.days:  # retention frees space first
             return [room, Cell("never, at this rate", "good")]
         return [
             room,
@@ -210,7 +210,7 @@ class View:
         ]
 
     def certificates(self) -> Rows:
-        """When the first certificate of each machine ends; nothing in a cluster without any."""
+        """Return when each machine's first certificate expires; no rows without certificates."""
         metric, found = "certificate_expiry_timestamp_seconds", {}
         for name in self.config.machines if self.all(metric) else ():
             found[name] = [UNKNOWN, NOTHING]

@@ -1,4 +1,4 @@
-"""One question that is asked again and again: to a server, or of a disk; and what it shows."""
+"""Asks a server, or a disk, one question again and again, and keeps the outcome."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from standfast.probe.turns import Turns
 from standfast.servers import questions
 
 SLOW = 30.0  # seconds for a write to a disk, after which it is an alarm
-LEAST_FREE = 0.1  # of a disk, as the roll's gates have it
+LEAST_FREE = 0.1  # share of a disk, as in the roll's gates
 
-# Asks; True: the server serves, False: it answers only. OSError: no answer.
+# Returns True if the server serves, False if it only answers. Raises OSError for no answer.
 Ask = Callable[[], bool]
 
 
@@ -33,7 +33,7 @@ class Asker(Turns):
         self._lock = threading.Lock()
         self._pending: float | None = None  # when the question on its way was asked
         self._failing: float | None = None  # when the first one that failed was asked
-        self._served: float | None = None  # when the last one that found it serving was asked
+        self._served: float | None = None  # when the last question it served was asked
         self._complaint = ""
 
     def turn(self, now: float) -> None:
@@ -55,15 +55,13 @@ class Asker(Turns):
                 self._served = now
 
     def sight(self) -> Sight:
-        """What it shows at this moment; a question on its way counts from when it was asked."""
+        """Return since when there is no answer. A pending question counts from when it began."""
         with self._lock:
             since = self._failing if self._failing is not None else self._pending
             return Sight(self.question, since, self._complaint if self._failing else "")
 
     def trouble(self, now: float) -> str:
-        """What the last answer complained of, or for how long the next is awaited; "" where all is
-        well.
-        """
+        """Return the last answer's error, or how long a slow answer is awaited; else ""."""
         with self._lock:
             waits = 0.0 if self._pending is None else now - self._pending
             if waits > SLOW:
@@ -77,7 +75,7 @@ class Asker(Turns):
 
 
 def disk(directory: str) -> Ask:
-    """Writes there, and finds fault with a disk that is nearly full."""
+    """Return a question that writes to `directory`, and fails if its disk is nearly full."""
 
     def ask() -> bool:
         try:
@@ -93,7 +91,7 @@ def disk(directory: str) -> Ask:
 
 
 def full(free: int, size: int) -> str:
-    """Why a disk of `size` bytes with `free` ones is an alarm; "" where it is none."""
+    """Return why a disk is too full, or "". `free` and `size` are in bytes."""
     if size <= 0 or free >= LEAST_FREE * size:
         return ""
     return f"{100 * free / size:.1f} % free ({free / 1e9:.1f} of {size / 1e9:.1f} GB)"

@@ -27,7 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """0 where all were acknowledged. The time includes that of making the connection."""
+    """Return 0 if every canary was acknowledged, else 1. The times include connecting."""
     took: list[float | None] = [None] * args.partitions
 
     def answered(error: object, message: Any) -> None:

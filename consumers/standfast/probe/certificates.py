@@ -1,7 +1,7 @@
-"""A renewed certificate is taken by the broker while it runs, and one that ends soon is told of.
+"""Makes the running broker load a renewed certificate, and warns of those that expire soon.
 
-ZooKeeper reads its own anew at each connection. Kafka does that only when it is asked to: by taking
-a setting of the running broker away that was never set.
+ZooKeeper rereads its certificate at each connection. Kafka does that only when it is asked to: the
+probe deletes a dynamic setting that was never set.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 EVERY = 60.0  # seconds between two looks
 ANSWER = 10.0  # seconds for a broker's answer
 SOON = (30, 14, 3)  # days before its end at which a certificate is an alarm, each time anew
-CLIENTS = "clients.crt"  # beside its certificate: whom a broker believes
+CLIENTS = "clients.crt"  # beside the broker's certificate: its truststore
 AGAIN = 3600.0  # seconds after which that is said once more
 ALTER, BROKER, DELETE = 44, 4, 1  # Kafka's numbers: IncrementalAlterConfigs, and what it alters
 PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+")
@@ -65,7 +65,7 @@ class Certificates(Turns):
         except Declined as error:
             wrong.append(f"kafka was renewed, and the broker still shows the old one ({error})")
         except OSError:
-            pass  # it does not answer: others see to that
+            pass  # the broker does not answer: other checks report that
         if wrong and self._saying.now("certificate", "; ".join(wrong)):
             alarm("certificate", f"{'; '.join(wrong)}: fab renew")
         elif not wrong and self._saying.over("certificate"):
@@ -73,7 +73,7 @@ class Certificates(Turns):
 
 
 def ends(folder: Path) -> dict[str, float]:
-    """When the certificate of each identity ends, in Unix seconds, by its name."""
+    """Return when each identity's certificate expires (Unix seconds), by the identity's name."""
     found: dict[str, float] = {}
     for path in sorted(folder.glob(f"*/{clients.OWN}")):
         with suppress(ValueError):  # it holds no certificate
@@ -97,7 +97,7 @@ def _end(pem: str) -> float:
 
 
 def ending(until: Mapping[str, float]) -> dict[str, int]:
-    """Those of them that end soon, or have ended: within how many days."""
+    """Return {identity: days} for certificates that expire within the days of a SOON limit."""
     left = {name: (at - time.time()) / 86_400 for name, at in until.items()}
     return {n: min(d for d in SOON if days < d) for n, days in left.items() if days < max(SOON)}
 
@@ -120,9 +120,8 @@ def shown(broker: Server) -> bytes:
 def take(broker: Server, folder: Path) -> None:
     """Have a broker take the certificate in its folder. Raises OSError; Declined where it does not.
 
-    Kafka tries a new certificate against the one that it shows, and declines where that has ended.
-    One that is believed by itself, not because of who signed it, may have ended: so it is that, for
-    the moment.
+    Kafka checks a new certificate against the one it shows, and declines if that has expired. A
+    certificate in the truststore itself may have expired, so the old one is put there for a moment.
     """
     with (folder / "kafka" / CLIENTS).open("r+b") as believed:
         size = believed.seek(0, os.SEEK_END)
@@ -136,14 +135,14 @@ def take(broker: Server, folder: Path) -> None:
 
 
 def reload(broker: Server) -> None:
-    """Have a broker read its key, its certificate and whom it believes anew. Raises as take."""
+    """Have a broker reload its key, its certificate and its truststore. Raises as `take`."""
     name = str(broker.broker_id).encode()
     settings = b"".join(
         struct.pack(f">h{len(one)}sbh", len(one), one.encode(), DELETE, -1) for one in FILES
     )
     resource = struct.pack(f">bh{len(name)}si", BROKER, len(name), name, len(FILES)) + settings
-    content = struct.pack(">i", 1) + resource + b"\0"  # not for trial alone
-    # Nothing of it is a secret, and the certificate of who is asked may have ended.
+    content = struct.pack(">i", 1) + resource + b"\0"  # validate_only: false
+    # The request holds no secret, and the broker's certificate may have expired.
     answer = questions.kafka_answer(broker.address, ALTER, 0, content, ANSWER, anybody=True)
     read = Answer(answer)
     read.skip(4 + 4)  # how long it was throttled, how many answers

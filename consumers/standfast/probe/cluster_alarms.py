@@ -1,8 +1,9 @@
 """Which states of a cluster somebody must hear of, and after how long: a table. No sockets.
 
-Each machine judges what it sees. A state of its own it tells; one of the whole cluster
-is told by the first machine that answers, and once by the second where it lasts ten minutes more:
-the first may be unable to tell anybody. The delays cover a restart, as a roll does it.
+Each machine judges what it sees, and raises the alarms about itself. The first machine that answers
+raises the alarms about the whole cluster. The second raises such an alarm too, once, if the state
+lasts ten minutes more: the first may be unable to reach anybody. The delays cover a restart, such
+as a roll's.
 """
 
 from __future__ import annotations
@@ -24,13 +25,13 @@ SHOWN = 3  # partitions that are named
 
 @dataclass(frozen=True)
 class Seen:
-    """What the machine `me` sees at one moment, by machine's name, the first to tell first.
+    """What the machine `me` sees at one moment. Machines are in the order of who alarms first.
 
-    `voters`: the mode in which each serves, "" where it serves nobody, None where it does not
-    answer. `brokers`: whether each answers. `partitions`: as one of them knows them, None where
-    they were not read, or a guardian tells of them. `waiting`: for how many seconds each consumer's
-    oldest unread record waits, None where one of them could not be asked. `disks`: what is wrong
-    with its own. `clock`: by how many seconds its own may be wrong.
+    `voters`: each machine's ZooKeeper mode; "" if it does not serve, None if it does not answer.
+    `brokers`: whether each answers. `partitions`: one broker's view; None if not read, or if a
+    guardian reports them. `waiting`: the age in seconds of each consumer's oldest unread record;
+    None if any is unknown. `disks`: what is wrong with this machine's disks. `clock`: by how many
+    seconds this machine's clock may be wrong.
     """
 
     me: str
@@ -43,22 +44,22 @@ class Seen:
     clock: float = 0.0
 
     def rank(self) -> int:
-        """How many machines that answer are before this one."""
+        """Return how many machines that answer come before this one."""
         names = self.machines()
         before = names[: names.index(self.me)] if self.me in names else names
         return sum(self.voters.get(n) is not None or self.brokers.get(n, False) for n in before)
 
     def machines(self) -> list[str]:
-        """Those with a voter, and then those with a broker alone."""
+        """Return the machines' names: first the machines with a voter, then the other brokers."""
         return list({**self.voters, **self.brokers})
 
 
-# What stands, a sentence by cause; None where that cannot be said: then it stays as it was.
+# The states that hold, as {cause: sentence}. None if that cannot be judged: nothing changes then.
 Found = Mapping[str, str] | None
 
 
 def no_quorum(seen: Seen) -> Found:
-    """No voter serves: one that does has a quorum with it."""
+    """Report "no-quorum" if no voter serves. A voter serves only as part of a quorum."""
     if any(seen.voters.values()) or not seen.voters:
         return {}
     silent = [name for name, mode in seen.voters.items() if mode is None]
@@ -67,8 +68,8 @@ def no_quorum(seen: Seen) -> Found:
 
 
 def away(seen: Seen) -> Found:
-    """Machines that are off, and servers that do not run. Without a quorum this machine may be the
-    one that is cut off.
+    """Report machines that are off, and servers that do not run. Returns None without a quorum:
+    this machine may be the one that is cut off.
     """
     if not any(seen.voters.values()):
         return None
@@ -128,7 +129,7 @@ def clock(seen: Seen) -> Found:
 
 @dataclass(frozen=True)
 class State:
-    """`name` begins each of its causes; `delay` in seconds; `shared`: the whole cluster's."""
+    """A row of STATES. `name` begins its causes; `delay` is in seconds; `shared`: cluster-wide."""
 
     name: str
     delay: float
@@ -136,7 +137,7 @@ class State:
     judge: Callable[[Seen], Found]
 
     def has(self, cause: str) -> bool:
-        """Whether the cause is one of its own."""
+        """Whether `cause` belongs to this state."""
         return cause == self.name or cause.startswith(f"{self.name}-")
 
 
@@ -161,8 +162,8 @@ class Word:
 
 
 class States:
-    """Since when each state stands, and when it was said. `told`: the causes of which an earlier
-    process told and whose end is not told yet.
+    """Remembers since when each state holds, and when its alarm was raised. `told`: the causes that
+    an earlier process raised and did not end.
     """
 
     def __init__(self, told: Iterable[str] = ()) -> None:
@@ -176,7 +177,7 @@ class States:
         return any(state.name == name and state.has(c) for state in STATES for c in self._said)
 
     def take(self, seen: Seen, now: float) -> Iterator[Word]:
-        """What is to be said after a look; `now` in monotonic seconds."""
+        """Yield the alarms to raise or end after a look; `now` is in monotonic seconds."""
         for state in STATES:
             found = state.judge(seen)
             if found is None:

@@ -16,9 +16,9 @@ Partitions = Mapping[str, Partition]
 
 
 def rung(seen: Seen, partitions: Partitions, ids: Mapping[str, int], lowered: bool) -> int | None:
-    """Where the cluster stands on the ladder; None where this machine cannot say.
+    """Return FULL, DEGRADED, LAST_STAND or DOWN; None if this machine cannot say.
 
-    `ids` are the brokers' by machine; `lowered`: its guardian knows of a last stand.
+    `ids` are the broker ids by machine; `lowered`: this machine's guardian knows of a last stand.
     """
     alive = {ids[name] for name, answers in seen.brokers.items() if answers and name in ids}
     if not alive:
@@ -27,7 +27,7 @@ def rung(seen: Seen, partitions: Partitions, ids: Mapping[str, int], lowered: bo
         return None  # a witness has no guardian
     for one in partitions.values():
         needed = 1 if lowered else min(seen.min_isr, len(one.replicas))
-        # Without a quorum nobody takes a dead broker out of the set, and writes wait for it.
+        # Without a quorum a dead broker stays an in-sync replica, and writes wait for it.
         stuck = not any(seen.voters.values()) and not alive >= set(one.isr)
         if one.leader not in alive or len(alive & set(one.isr)) < needed or stuck:
             return DOWN
@@ -42,7 +42,7 @@ def rung(seen: Seen, partitions: Partitions, ids: Mapping[str, int], lowered: bo
 def of_servers(
     seen: Seen, partitions: Partitions, ids: Mapping[str, int], controller: int | None
 ) -> Iterator[Sample]:
-    """Of each voter and each broker."""
+    """Yield the samples of each voter and each broker."""
     for name, mode in seen.voters.items():
         yield sample("voter_up", bool(mode), machine=name)
         yield sample("voter_leader", mode == "leader", machine=name)
@@ -59,7 +59,7 @@ def of_servers(
 
 
 def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
-    """Of what `standfast ask` printed; `now` in Unix seconds. What it could not read has none."""
+    """Yield each readable group's lag from `standfast ask`'s answer; `now` in Unix seconds."""
     ends = answer.get("ends", {}).get("ends", {})
     for name, group in answer.get("groups", {}).items():
         if "complaint" not in group:
@@ -71,7 +71,7 @@ def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
 
 
 def of_topics(answer: Mapping[str, Any]) -> Iterator[Sample]:
-    """Of what `standfast ask` printed."""
+    """Yield each topic's min ISR and throttling from `standfast ask`'s answer."""
     for name, topic in answer.get("topics", {}).get("topics", {}).items():
         if least := topic["settings"].get("min.insync.replicas"):
             yield sample("topic_min_in_sync_replicas", int(least), topic=name)
@@ -79,7 +79,7 @@ def of_topics(answer: Mapping[str, Any]) -> Iterator[Sample]:
 
 
 def of_canaries(took: Sequence[float | None]) -> Iterator[Sample]:
-    """Of what `standfast canary` printed."""
+    """Yield each partition's samples from what `standfast canary` printed."""
     for partition, seconds in enumerate(took):
         yield sample("canary_acknowledged", seconds is not None, partition=partition)
         if seconds is not None:

@@ -31,12 +31,12 @@ GROUPS = 60.0  # seconds between two questions for the consumers' positions
 PEER = 3.0  # seconds for one answer
 ANSWER = 10.0  # seconds for all of the consumers' positions
 STANDFAST = (sys.executable, "-IS", sys.argv[0])
-CONTAINER = Path("/run/systemd/container")  # is there in one, whose clock is the machine's outside
+CONTAINER = Path("/run/systemd/container")  # exists in a container, whose clock is its host's
 UNSYNCHRONISED = 0x40  # STA_UNSYNC
 
 
 class Cluster(Turns):
-    """Looks every ten seconds; `disks` says what is wrong with this machine's."""
+    """Looks every ten seconds. `disks` returns what is wrong with this machine's disks."""
 
     def __init__(self, host: Host, disks: Callable[[], Sequence[str]]) -> None:
         super().__init__("the watch", EVERY)
@@ -53,14 +53,14 @@ class Cluster(Turns):
             (over if word.over else alarm)(word.cause, word.sentence)
 
     def look(self) -> Seen:
-        """Ask every server, and now and then for the consumers. Publishes what it sees."""
+        """Ask every server, and each minute for the consumers' lag. Publish and return the view."""
         seen = self._servers()
         for line in figures.changes(self._before or seen, seen):
             say(line, 5)
         self._before = seen
         if not any(seen.brokers.values()) or (seen.rank() > 1 and not self._states.told("late")):
             publish("stream", [])
-            return seen  # others ask for the consumers, unless an alarm of this one has no end yet
+            return seen  # other machines ask for the lag, unless this one has a "late" alarm to end
         if time.monotonic() - self._asked >= GROUPS:
             self._asked = time.monotonic()
             answer = asked(self._host, STANDFAST)
@@ -75,7 +75,7 @@ class Cluster(Turns):
         brokers = questions.each(questions.kafka_metadata, host.brokers, PEER)
         partitions, controller, lowered = None, None, LAST_STAND.exists()
         if brokers:
-            # Its own knows as much as any other, and is the nearest.
+            # The local broker knows as much as any other, and is the nearest.
             first = host.name if host.name in brokers else next(iter(brokers))
             controller = brokers[first].controller
             with suppress(OSError):
@@ -101,8 +101,8 @@ class Cluster(Turns):
         return seen
 
     def _canaries(self, seen: Seen) -> list[float | None]:
-        """The first machine sends them. None goes out in a last stand: as the only copy of itself
-        it would stand in the way of a rescue.
+        """Send the canaries, on the first machine only; return seconds by partition. None is sent
+        in a last stand: a canary with a single copy would stand in the way of a rescue.
         """
         topic = self._host.canary
         count = sum(name.rpartition("-")[0] == topic for name in seen.partitions or ())
@@ -119,7 +119,7 @@ def asked(host: Host, program: Sequence[str]) -> dict[str, Any]:
 
 
 def _printed(command: Sequence[str]) -> Any:
-    """Its JSON, or None. A process of its own: the client library may abort the one it is in."""
+    """Return a command's JSON, or None. In a subprocess, since librdkafka may abort its own."""
     try:
         return json.loads(subprocess.run(command, capture_output=True, timeout=2 * ANSWER).stdout)
     except (OSError, subprocess.TimeoutExpired, ValueError):
@@ -127,9 +127,7 @@ def _printed(command: Sequence[str]) -> Any:
 
 
 def waiting(answer: Mapping[str, Any]) -> dict[str, float] | None:
-    """For how many seconds each consumer's oldest unread record waits; None where one of them is
-    not known.
-    """
+    """Return the age in seconds of each consumer's oldest unread record; None if any is unknown."""
     try:
         since = {name: known["waiting"] for name, known in answer["groups"].items()}
     except KeyError:

@@ -1,8 +1,8 @@
 """Whether a server hangs, and may be ended for it: one pure decision. No sockets, no clock.
 
-A restart cures a process that hangs, and nothing else; so a server is ended only where it once
-served in this very start, has been silent for long enough, and the others plainly answer. In
-every doubt the probe waits and says why.
+A restart cures a process that hangs, and nothing else; so a server is ended only if it has served
+since its start, has been silent for long enough, and the others plainly answer. In any doubt the
+probe waits and says why.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ Verdict = Literal["down", "changing", "answers", "starting", "silent", "held", "
 
 @dataclass(frozen=True)
 class Process:
-    """A process and no later one of the same number: `start` is in clock ticks since boot."""
+    """A process. `start` (clock ticks since boot) tells it from a later one with the same pid."""
 
     pid: int
     start: int
@@ -31,9 +31,9 @@ class Process:
 
 @dataclass(frozen=True)
 class Sight:
-    """What one question shows; times are those of time.monotonic(), when it was asked.
+    """What asking one question again and again has shown.
 
-    `silent_since`: the first question without an answer after the last one with, None: answered.
+    `silent_since`: when (monotonic) the unanswered questions began; None if the last was answered.
     """
 
     question: str
@@ -67,7 +67,7 @@ class Action:
 def decide(
     history: History, peers: Mapping[str, bool] | None, now: float, patience: float = PATIENCE
 ) -> Action:
-    """Decide about a server. `peers`: which of the others serve, None while nobody asked."""
+    """Return what to do about a server. `peers`: whether each other serves; None if unasked."""
     if history.process is None:
         return Action("wait", "down", "its main process is not running")
     if not history.active:
@@ -105,7 +105,7 @@ def _doubt(kind: str, peers: Mapping[str, bool]) -> str:
     """Why a silent server must not be ended now; "" where nothing speaks against it."""
     missing = sorted(peer for peer, serves in peers.items() if not serves)
     if kind == "kafka":
-        # Its end would take the second of three away, or follow a cause that all share.
+        # Killing it would take a second broker of three away, or the cause is common to all.
         return f"other brokers do not answer: {', '.join(missing)}" if missing else ""
     voters = len(peers) + 1
     quorum = voters // 2 + 1

@@ -1,8 +1,8 @@
 """The metrics of this machine that no service has itself: sets, gates, disks, events; and what the
 JMX agents say.
 
-An agent cannot ask for a certificate, so it listens on loopback alone. What it says is handed to
-node_exporter, which can.
+An agent cannot ask for a certificate, so it listens on loopback alone. The probe hands its metrics
+to node_exporter, which can.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from standfast.timeline.journals import happened
 EVERY = 15.0  # seconds; as often as Prometheus scrapes, so that rates come out even
 WALK = 300.0  # seconds between two walks through the data
 ANSWER = 5.0  # seconds for an agent's answer
-MOST = 2**23  # bytes of it
-EVENTS = 100  # the latest of the last hour
+MOST = 2**23  # bytes of that answer, at most
+EVENTS = 100  # events published: the latest of the last hour
 LINKS = ("staged", "current", "good")
-# Of what each agent says of its JVM whether it is asked or not: the name here, by its name there.
+# The JVM metrics that every agent exports unasked, as {the agent's name: our name}.
 JVM = {
     "jvm_memory_used_bytes": "jvm_memory_used_bytes",
     "jvm_memory_max_bytes": "jvm_memory_max_bytes",
@@ -43,7 +43,7 @@ JVM = {
 
 
 class Machine(Turns):
-    """Publishes all of it every 15 seconds."""
+    """Publishes this machine's metrics every 15 seconds."""
 
     def __init__(self, host: Host) -> None:
         super().__init__("the metrics", EVERY)
@@ -89,9 +89,9 @@ def relay(server: Server) -> bool:
 
 
 def sets(folder: Path) -> Iterator[Sample]:
-    """Of each service that was healthy once."""
+    """Yield samples about the sets of each service that was healthy once."""
     for good in sorted(folder.glob("*/good")):
-        with suppress(OSError):  # it is taken away just now
+        with suppress(OSError):  # the service is being removed
             service = good.parent.name
             links = {name: good.with_name(name).readlink() for name in LINKS}
             yield sample("set_info", 1, service=service, **links)
@@ -102,7 +102,7 @@ def sets(folder: Path) -> Iterator[Sample]:
 
 
 def units(host: Host) -> Iterator[Sample]:
-    """Of each unit that systemd tells of."""
+    """Yield the state and the restart count of each unit that systemd shows."""
     shown = process.shown(host.units, "ActiveState", "NRestarts") if host.units else {}
     for unit, of in shown.items():
         yield sample("unit_up", of.get("ActiveState") == "active", unit=unit)
@@ -110,7 +110,7 @@ def units(host: Host) -> Iterator[Sample]:
 
 
 def of_server(server: Server) -> Iterator[Sample]:
-    """Its start gate and its disk."""
+    """Yield samples of a server's start gate and disk."""
     with suppress(OSError, IndexError):  # it never ran, or its disk fails: that is an alarm
         data = Path(server.directories[0])
         yield sample("gate_holds", any(data.parent.glob("held-*")), server=server.kind)
@@ -120,7 +120,7 @@ def of_server(server: Server) -> Iterator[Sample]:
 
 
 def of_data(server: Server) -> Iterator[Sample]:
-    """What its data take of the disk."""
+    """Yield the bytes that a server's data use: in all, and in files written within a day."""
     used, recent, day_ago = 0, 0, time.time() - 24 * HOUR
     for place, _, names in (step for top in server.directories for step in os.walk(top)):
         for name in names:

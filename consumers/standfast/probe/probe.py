@@ -1,12 +1,12 @@
 """Watch this host's servers over their own protocols, and end one that hangs.
 
-Every interval each server is asked (ZooKeeper: srvr; Kafka: Metadata) and a few bytes are
-written and fsynced in its data directories. A server that is silent for 12 s, and that nothing
-in standfast.probe.decide speaks for, gets SIGKILL (a hung process ignores SIGTERM); systemd
-restarts it. Restarting is never done here. So does a broker whose copies stand still
-(standfast.probe.stuck_copies). Units that die again and again are alarms
-(standfast.probe.restarts), and so are disks, the clock and whatever is away in the cluster
-(standfast.probe.cluster_alarms). All that it sees it publishes as metrics.
+Every interval each server is asked (ZooKeeper: srvr; Kafka: Metadata) and a few bytes are written
+and fsynced in its data directories. A server that is silent for 12 s, unless standfast.probe.decide
+objects, gets SIGKILL (a hung process ignores SIGTERM); systemd restarts it. The probe restarts
+nothing itself. It also kills a broker whose copies stand still (standfast.probe.stuck_copies).
+Units that die again and again are alarms (standfast.probe.restarts), and so are disks, the clock
+and whatever is away in the cluster (standfast.probe.cluster_alarms). The probe publishes all that
+it sees as metrics.
 """
 
 from __future__ import annotations
@@ -106,11 +106,11 @@ class Watch:
         self.action = Action("wait", "down", "not looked at yet")
 
     def threads(self) -> list[Turns]:
-        """What asks the server and its disks."""
+        """Return the threads that ask the server and its disks."""
         return [self._asker, *self._disks]
 
     def woke(self, now: float) -> None:
-        """The probe itself stood still: silence from before says nothing about the server."""
+        """Note that the probe itself stood still: earlier silence says nothing of the server."""
         self.history = replace(self.history, since=now)
 
     def look(self, now: float) -> None:
@@ -120,7 +120,7 @@ class Watch:
         self.action = decide(self.history, None, now, self._patience)
         if self.action.do == "ask":
             peers = _peers(self.server)
-            # That took a while: what is ended must still be silent, and the same process.
+            # Asking took a while: the server must still be silent, and the same process.
             self._observe(time.monotonic())
             self.action = decide(self.history, peers, time.monotonic(), self._patience)
         if self.action.do == "kill" and self.history.process is not None:
@@ -146,18 +146,18 @@ class Watch:
         silent = any(now - (sight.silent_since or now) > 1.0 for sight in sights)
         # While all is well systemd need not be asked.
         if silent or not active or main is None or process.start_of(main.pid) != main.start:
-            # Where systemd does not say, nothing is known for now: so not active.
+            # If systemd does not answer, count the unit as not active for now.
             main, active = self._process_of(self.server.unit) or (main, False)
         if main != old.process:
             ready = main is not None and main == self._known_ready
             old = History(old.kind, main, active, ready, now)
         served = self._asker.served()
-        # An answer from before may be of the process before.
+        # An older answer may have come from the previous process.
         ready = old.ready or (main is not None and served is not None and served > old.since)
         self.history = replace(old, active=active, ready=ready, sights=sights)
 
     def disks(self, now: float) -> list[str]:
-        """What is wrong with the disks under its data."""
+        """Return what is wrong with the disks that hold the server's data."""
         return [trouble for asker in self._disks if (trouble := asker.trouble(now))]
 
     def ready(self) -> Process | None:
@@ -166,7 +166,7 @@ class Watch:
         return seen.process if seen.active and seen.ready and well else None
 
     def state(self, now: float) -> dict[str, Any]:
-        """For people and status tools, as JSON; times in seconds since 1970."""
+        """Return the server's state as JSON, for people and status tools; times in Unix seconds."""
         main, served = self.history.process, self._asker.served()
         return {
             "unit": self.server.unit,
@@ -232,7 +232,7 @@ def _peers(server: Server) -> dict[str, bool]:
 
 
 def _known_ready(path: Path) -> dict[str, Process]:
-    """Which processes a probe before this one saw serving: its restart must not forget it."""
+    """Return the processes that the previous probe saw serving, by kind of server."""
     try:
         servers = json.loads(path.read_text(encoding="utf-8"))["servers"]
         return {
@@ -241,7 +241,7 @@ def _known_ready(path: Path) -> dict[str, Process]:
             if state["ready"]
         }
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return {}  # none, or not whole: then they must serve once more before they may be ended
+        return {}  # no file, or a torn one: a server must serve again before it may be ended
 
 
 def _write(path: Path, host: Host, watches: list[Watch]) -> None:
@@ -256,9 +256,9 @@ def _write(path: Path, host: Host, watches: list[Watch]) -> None:
 
 def fatal(stop: Stop, what: threading.ExceptHookArgs) -> None:
     """A thread has failed: raise an alarm and end, unless the probe is ending anyway."""
-    if stop:  # Python lets a look that is under way begin no more threads
+    if stop:  # at exit, Python refuses the threads of a look that is under way
         return
-    # An asker that ends would look like a server that is silent: better no probe than that one.
+    # A dead asker would look like a silent server: better no probe than a wrong one.
     name = what.thread.name if what.thread else "?"
     alarm("probe", f"the probe ends, and begins anew: {name} failed: {what.exc_value!r}")
     os._exit(1)

@@ -15,7 +15,7 @@ PATIENCE = 3.0  # seconds for an answer of systemctl's
 
 
 def shown(units: Sequence[str], *properties: str) -> dict[str, dict[str, str]]:
-    """What systemd shows of some units, by name. {} where it does not answer, which is told."""
+    """Return systemd's `properties` by unit. Logs and returns {} if systemd does not answer."""
     command = ["systemctl", "show", f"--property=Id,{','.join(properties)}", *units]
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
@@ -58,7 +58,7 @@ def start_of(pid: int) -> int | None:
 
 
 def end(process: Process) -> str:
-    """SIGKILL to this very process, never to a later one of its number; says what it did."""
+    """Send SIGKILL to the process, never to a later one with its pid. Returns what was done."""
     try:
         handle = os.pidfd_open(process.pid)
     except ProcessLookupError:

@@ -19,18 +19,16 @@ OFTEN, WITHIN = 3, 600.0  # so many restarts within so many seconds are an alarm
 
 @dataclass
 class Restarts:
-    """A unit's restarts by systemd, and when they were seen. Those before the first look are
-    nobody's alarm.
-    """
+    """Counts a unit's restarts by systemd. Restarts before the first look raise no alarm."""
 
     _count: int | None = None
     _seen: deque[tuple[float, int]] = field(default_factory=deque)
     _said: float | None = None
 
     def look(self, count: int, now: float) -> int:
-        """Take in systemd's count; how many restarts an alarm is due for, 0 for none.
+        """Take systemd's count. Returns the number of restarts to raise an alarm for, or 0.
 
-        One alarm tells of all within the last ten minutes; the next is due ten minutes later.
+        One alarm covers the restarts of the last ten minutes; the next is due ten minutes later.
         """
         before, self._count = self._count, count
         # Started by hand, systemd counts from 0 again.
@@ -46,7 +44,7 @@ class Restarts:
         return often
 
     def calm(self) -> bool:
-        """Whether an alarm was due, and ten minutes have passed without a restart since; once."""
+        """Return True, once, when ten minutes have passed without a restart after an alarm."""
         if self._said is None or self._seen:
             return False
         self._said = None
@@ -60,7 +58,7 @@ def restarts_of(units: Sequence[str]) -> dict[str, int]:
 
 
 class Rounds(Turns):
-    """Looks every ten seconds."""
+    """Checks the units' restart counts every ten seconds."""
 
     def __init__(
         self,

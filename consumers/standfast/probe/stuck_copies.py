@@ -1,9 +1,9 @@
 """A broker that answers, and whose copies stand still: a thread of it that fetches has died.
 
 On a full disk a write to a memory-mapped index kills the fetching thread (InternalError), and the
-broker lives on without it: its copies never come back into the in-sync sets. So one whose copies
-are out of sync and do not move for a minute, while all other brokers live and are whole, is ended
-once; systemd restarts it, and it fetches again. Where that does not help, it is an alarm.
+broker lives on without it: its copies never come back into the in-sync sets. So a broker whose
+copies are out of sync and do not move for a minute, while all other brokers live and are whole, is
+ended once; systemd restarts it, and it fetches again. Where that does not help, it is an alarm.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ Sizes = Mapping[str, int]  # bytes of a copy's segments, by partition
 
 
 def behind(me: int, partitions: Mapping[str, Partition]) -> set[str]:
-    """The partitions that broker `me` alone keeps from being whole. Pure.
+    """Return the partitions in which only broker `me` is out of sync. Pure.
 
-    None where another copy is behind as well, or a leader is not there: a restart would cost more
-    than it mends.
+    The set is empty if another replica is behind too, or a leader is missing: a restart would cost
+    more than it mends.
     """
     mine = {name: p for name, p in partitions.items() if me in p.replicas}
     if any(p.leader < 0 or set(p.replicas) - set(p.isr) - {me} for p in mine.values()):
@@ -50,7 +50,7 @@ class Copies:
     _seen: dict[str, tuple[int, float]] = field(default_factory=dict)  # bytes, monotonic seconds
 
     def still(self, names: set[str], sizes: Sizes, now: float) -> list[str]:
-        """Those of `names` that have stood still for STILL seconds; others are forgotten."""
+        """Return the `names` whose size has not changed for STILL seconds. Forgets other names."""
         seen = {}
         for name in names:
             size = sizes.get(name, 0)
@@ -74,7 +74,7 @@ def sizes(directories: Sequence[str], names: set[str]) -> Sizes:
 
 
 class Fetching(Turns):
-    """Looks every few seconds."""
+    """Checks every five seconds that the broker's out-of-sync copies grow."""
 
     def __init__(
         self,
@@ -107,7 +107,7 @@ class Fetching(Turns):
             alarm("hang-kafka", f"{what}, though it was restarted for that: journalctl -u kafka")
 
     def _behind(self) -> set[str]:
-        """As the other brokers say, all of them: one that is silent ends the matter."""
+        """Return the partitions that every other broker shows us behind in; none if one is mute."""
         me, found = self._server.broker_id, None
         if me is None:
             return set()

@@ -15,7 +15,7 @@ class Answer:
     """
 
     def __init__(self, content: bytes) -> None:
-        """`content` is questions.kafka_answer's."""
+        """`content` is what questions.kafka_answer returned."""
         self._content, self._at = content, 0
         if (found := self.number("i")) != CORRELATION:
             raise ConnectionError(f"the answer to another request ({found})")
@@ -31,7 +31,7 @@ class Answer:
         return struct.unpack(f">{count}i", self.skip(4 * count))
 
     def skip(self, size: int) -> bytes:
-        """So many bytes; none where `size` is negative, as that of a null is."""
+        """Return the next `size` bytes; none if `size` is negative, as a null's size is."""
         start, self._at = self._at, self._at + max(0, size)
         if self._at > len(self._content):
             raise ConnectionError("an answer that makes no sense: it is cut short")
@@ -74,6 +74,6 @@ def compact_array(items: Iterable[bytes]) -> bytes:
 
 
 def complain(error: int, why: str) -> None:
-    """Raise OSError where an answer has an error's number, with what it says of it."""
+    """Raise OSError with the reason `why`, unless Kafka's error code `error` is 0."""
     if error:
         raise OSError(f"Kafka declines: {why or 'no reason'} (error {error})")

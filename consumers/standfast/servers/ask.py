@@ -47,10 +47,11 @@ def run(args: argparse.Namespace) -> int:
 def servers(
     of: Mapping[str, Any], seconds: float, reached: threading.Event | None = None
 ) -> dict[str, Any]:
-    """The answers, by part, within `seconds`. `reached` is set when the first server answers.
+    """Return the answers, by part, within `seconds`. `reached` is set when the first server
+    answers.
 
-    What the servers know together is asked of those that answer: a client that is given a dead
-    one's address may wait for it.
+    Questions about the whole cluster go only to servers that answered: a client that is given a
+    dead server's address may wait for it.
     """
     until = time.monotonic() + seconds
     quick = min(until, time.monotonic() + PATIENCE)
@@ -131,7 +132,7 @@ def begun(question: Callable[[], Answer]) -> Future[Answer]:
 
 
 def answered(future: Future[Answer], until: float, seconds: float) -> Answer:
-    """The answer, or the complaint that there was none by `until`, after so many `seconds`."""
+    """Return the answer, or a complaint if none came by `until`. `seconds` is for its text."""
     try:
         return future.result(max(0.0, until - time.monotonic()))
     except TimeoutError:
@@ -141,7 +142,7 @@ def answered(future: Future[Answer], until: float, seconds: float) -> Answer:
 def first(
     pending: Mapping[str, Future[Answer]], good: Callable[[Answer], bool], until: float
 ) -> list[str]:
-    """Who answered well, soon after the first that did. None by `until`: nobody."""
+    """Return who has a `good` answer, GRACE after the first such; [] if nobody by `until`."""
     waiting = set(pending.values())
     while waiting and (seconds := until - time.monotonic()) > 0:
         done, waiting = wait(waiting, seconds, FIRST_COMPLETED)

@@ -45,10 +45,10 @@ def broker(address: str) -> Answer:
 
 
 def topics(bootstrap: Sequence[str], until: float | None = None) -> Answer:
-    """Every topic with its partitions and settings; "unset" is why these could not be read. A
-    broker reads them from ZooKeeper: without a quorum there are none. With TLS also what is
-    allowed, "grants", each as [principal, kind, name, operation], and how much of a broker each
-    gets, "quotas", as [principal, what, most], and who has a password, "passwords".
+    """Return every topic with its partitions and settings. "unset" is why the settings could not be
+    read: a broker reads them from ZooKeeper, which needs a quorum. With TLS there are also "grants"
+    ([principal, kind, name, operation]), "quotas" ([principal, what, most]) and "passwords" (the
+    users who have one).
     """
     from confluent_kafka import KafkaException
 
@@ -78,7 +78,7 @@ def topics(bootstrap: Sequence[str], until: float | None = None) -> Answer:
 
 
 def placed(found: Mapping[str, Any]) -> dict[str, Answer]:
-    """The topics of the library's metadata as `topics` has them, without their settings."""
+    """Return the library's topic metadata in the shape that `topics` uses, without settings."""
     return {
         name: {
             "partitions": [
@@ -110,13 +110,13 @@ def _topic_settings(admin: Any, names: list[str], seconds: float) -> dict[str, A
 
 
 def overrides(broker_id: int, bootstrap: Sequence[str], until: float | None = None) -> Answer:
-    """The settings that a broker was given while it ran. The broker itself is asked."""
+    """Return a broker's dynamic settings, or a complaint. The broker itself is asked."""
     from confluent_kafka import KafkaException
     from confluent_kafka.admin import ConfigResource, ConfigSource
 
     resource = ConfigResource(ConfigResource.Type.BROKER, str(broker_id))
     try:
-        admin = clients.admin(bootstrap)  # by name: it must live until the answer is there
+        admin = clients.admin(bootstrap)  # a variable keeps it alive until the answer comes
         answers = admin.describe_configs([resource], request_timeout=left(until))
         entries = answers[resource].result(left(until) + 1).values()
     except (KafkaException, TimeoutError) as error:
@@ -128,12 +128,11 @@ def overrides(broker_id: int, bootstrap: Sequence[str], until: float | None = No
 def groups(
     readers: Mapping[str, Sequence[str]], bootstrap: Sequence[str], until: float | None = None
 ) -> dict[str, Any]:
-    """{"groups": the positions of each group, "ends": the high watermarks}; `readers` are the
+    """Return {"groups": each group's offsets, "ends": the high watermarks}; `readers` are the
     groups, each with the topics that it reads.
 
-    A position is where the next record is: behind the last one there may be markers of transactions
-    alone, which nobody reads and nobody commits. "held" is where an open transaction keeps what is
-    behind its begin from every reader.
+    An offset is that of the group's next record: transaction markers, which nobody reads or
+    commits, are skipped. "held" has the offsets at which an open transaction stops every reader.
 
     A group's coordinator is never asked for the group itself: the library aborts the process where
     the coordinator dies under that question (librdkafka issue 4605).
@@ -163,7 +162,7 @@ def _ends(names: list[str], bootstrap: Sequence[str], until: float | None) -> An
         ]  # fmt: skip
         newest: Any = OffsetSpec.latest()  # type: ignore[no-untyped-call]
         latest = dict.fromkeys(places, newest)
-        # The groups' positions come after it: half of the time is theirs.
+        # Leave half of the time for the groups' offsets, which are asked next.
         seconds = left(until) / 2
         answers = admin.list_offsets(latest, request_timeout=seconds) if latest else {}
         ends: dict[str, dict[str, int]] = {name: {} for name in names}
@@ -207,7 +206,7 @@ def _group(
         stored = [one.stored for one in ahead.values() if one.stored is not None]
         held: dict[str, dict[str, int]] = {}
         for (topic, number), one in ahead.items():
-            # One that commits nothing, and has something to read, keeps its positions elsewhere.
+            # A group that commits nothing though there are records keeps its offsets elsewhere.
             if any(committed.values()) or not stored:
                 committed[topic][str(number)] = one.offset
             if one.stored is None and one.offset < ends[topic][str(number)]:
@@ -239,6 +238,6 @@ def _opened(
 
 
 def words(error: BaseException) -> str:
-    """An error of the client library's, as it says it."""
+    """Return the text of a client library's error."""
     first: Any = error.args[0] if error.args else None
     return str(first.str()) if hasattr(first, "str") else str(error) or type(error).__name__

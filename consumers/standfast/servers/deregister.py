@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 # How long one ZooKeeper server may take for its answer, in seconds: a local one needs 0.01.
 PATIENCE = 1.0
-ANSWER = 5.0  # and in a session, where the whole ensemble has to agree
+ANSWER = 5.0  # seconds for an answer in a session, where the ensemble has to agree
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """0 where nothing of the broker is registered any more, and always under systemd."""
+    """Return 0 if the broker is no longer registered, else 1. Under systemd, always 0."""
     began = time.time()
     servers = [server.strip() for server in args.zookeeper.split(",") if server.strip()]
     for server in servers or [""]:
@@ -80,12 +80,12 @@ def run(args: argparse.Namespace) -> int:
             )
     if args.deadline <= 0:
         raise UserError("--deadline", f"must be more than 0 seconds, is {args.deadline:g}")
-    # A restart must not fail, nor wait, for this: ZooKeeper's own clock is what remains.
+    # A restart must not fail or wait for this: the session's time-out is the fallback.
     failed = 0 if "SERVICE_RESULT" in os.environ else 1
     alarm = threading.Timer(args.deadline, _give_up, (args.broker_id, args.deadline, failed))
     alarm.daemon = True
     alarm.start()
-    # The alarm is for what hangs; what is merely unreachable ends before it, and says why.
+    # The timer is for a hang. An unreachable server is given up earlier, with a reason.
     deadline = time.monotonic() + args.deadline - min(0.2, args.deadline / 2)
     address = f"{args.host}:{args.port}"
     done, sentence = deregister(servers, args.broker_id, address, began, deadline)
@@ -97,7 +97,7 @@ def run(args: argparse.Namespace) -> int:
 def judge(
     registration: Node | None, controller: Node | None, broker_id: int, address: str, began: float
 ) -> tuple[list[tuple[str, int]], str]:
-    """Which nodes to delete, as (path, version), and the sentence that says so, or why none.
+    """Return the nodes to delete, as (path, version), and a sentence that says what or why not.
 
     `address` is the dead broker's "host:port"; `began` is when this command began, in seconds
     since 1970 by the clock of this host, which is the one that the broker registered with.
@@ -131,7 +131,7 @@ def deregister(
 ) -> tuple[bool, str]:
     """Try the servers in their order, again and again until `deadline` (time.monotonic()).
 
-    True where nothing of this broker is registered any more; and a sentence.
+    Returns (whether the broker is no longer registered, a sentence for the journal).
     """
     if reason := may_live(address):
         return False, f"left broker {broker_id} registered: {reason}"
@@ -199,7 +199,7 @@ def _is_controller(controller: Node, registration: Node, broker_id: int) -> bool
 
 
 def may_live(address: str) -> str:
-    """Why a process may still hold "host:port"; "" where the connection is refused."""
+    """Return why a process may still hold "host:port"; "" if the connection is refused."""
     try:
         clients.connection(address, PATIENCE).close()
     except OSError as error:

@@ -1,5 +1,5 @@
-"""What applications may do with topics and groups: what Kafka was told of it, and how it is told
-more. What nothing allows, it denies.
+"""Reads and creates Kafka's ACLs: what applications may do with topics and groups. Kafka denies
+whatever no ACL allows.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ if TYPE_CHECKING:
 
     from confluent_kafka.admin import AdminClient
 
-NOT = "not "  # an operation that is forbidden: that goes before what is allowed
-ALIKE = "…"  # at a name's end: all names that begin so
+NOT = "not "  # prefix of a forbidden operation; a denial overrides any grant
+ALIKE = "…"  # at a name's end: all names with this prefix
 
 
 @dataclass(frozen=True, order=True)
@@ -29,8 +29,8 @@ class Grant:
 
 
 def there(admin: AdminClient, seconds: float) -> list[Grant]:
-    """All that is allowed or forbidden. Raises KafkaException, also where nothing is denied to
-    anybody: a cluster without TLS keeps no such list.
+    """Return every ACL, sorted. Raises KafkaException, also on a cluster without TLS, which keeps
+    no ACLs.
     """
     from confluent_kafka.admin import (
         AclBindingFilter,
@@ -49,7 +49,7 @@ def there(admin: AdminClient, seconds: float) -> list[Grant]:
 
 
 def give(admin: AdminClient, grants: Iterable[Grant], seconds: float) -> None:
-    """Allow it, or forbid it. Raises KafkaException."""
+    """Create an ACL for each grant, waiting `seconds` for each. Raises KafkaException."""
     from confluent_kafka.admin import (
         AclBinding,
         AclOperation,

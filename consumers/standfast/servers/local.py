@@ -12,8 +12,8 @@ from standfast.errors import UserError
 
 @dataclass(frozen=True)
 class Server:
-    """One server of this host: `kind` is zookeeper or kafka; addresses are "host:port".
-    `agent` is that of its JMX agent, "" where it has none.
+    """One server of this host: `kind` is zookeeper or kafka; addresses are "host:port". `agent` is
+    the address of its JMX agent, "" where it has none.
     """
 
     kind: str

@@ -19,8 +19,8 @@ ROUNDS = 16384  # of hashing, the most that Kafka takes: each makes guessing slo
 
 
 def there(brokers: Sequence[str], seconds: float) -> list[str]:
-    """Who has one. librdkafka's own question aborts the process where a broker declines it. Raises
-    OSError.
+    """Return the users who have a password. Raises OSError. librdkafka's own request is not used:
+    it aborts the process if a broker declines it.
     """
     tags, every = b"\0", b"\0"
     read = any_answer(brokers, DESCRIBE, tags + every + tags, seconds)
@@ -37,7 +37,7 @@ def there(brokers: Sequence[str], seconds: float) -> list[str]:
 
 
 def give(admin: AdminClient, passwords: Mapping[str, str], seconds: float) -> None:
-    """Set them, by application. Raises KafkaException."""
+    """Set the passwords, given by application name. Raises KafkaException."""
     from confluent_kafka.admin import (
         ScramCredentialInfo,
         ScramMechanism,

@@ -44,7 +44,7 @@ class Metadata:
 
 @dataclass(frozen=True)
 class Partition:
-    """The brokers' ids of a partition; a leader of -1 is none."""
+    """A partition's leader (-1: none), replicas and in-sync replicas, as broker ids."""
 
     leader: int
     replicas: tuple[int, ...]
@@ -97,7 +97,7 @@ def each(
 
 
 def machines_that_answer(addresses: Sequence[str], timeout: float) -> list[str]:
-    """Those "host:port" whose machine answers within `timeout` seconds; a refusal is an answer."""
+    """Return the `addresses` whose machine accepts or refuses within `timeout` seconds."""
 
     def connect(address: str, timeout: float) -> None:
         with suppress(ConnectionError):
@@ -138,17 +138,16 @@ def _metadata(address: str, timeout: float, topics: int) -> bytes:
 def kafka_answer(
     address: str, kind: int, version: int, content: bytes, timeout: float, anybody: bool = False
 ) -> bytes:
-    """What the broker at "host:port" answers to a request of Kafka's protocol, from its correlation
-    id on. `kind` is the protocol's number of the request; `timeout` in seconds; `anybody` as for
-    clients.connection.
+    """Send a request to the broker at "host:port"; return its answer from the correlation id on.
+    `kind` is the API key; `timeout` in seconds; `anybody` as for clients.connection.
     """
     with _asked(address, timeout, anybody) as (sock, deadline):
         return _answered(sock, kind, version, content, deadline)
 
 
 def any_answer(brokers: Sequence[str], kind: int, content: bytes, seconds: float) -> Answer:
-    """What the first of some brokers ("host:port") that answers says to a request, in its version
-    0. One that is dead takes its share of the `seconds` alone.
+    """Send a request (version 0) to `brokers` ("host:port") in turn, and return the first answer. A
+    dead broker uses only its share of the `seconds`. Raises ConnectionError if none answers.
     """
     why, until = "no broker was named", time.monotonic() + seconds
     for left, broker in zip(range(len(brokers), 0, -1), brokers, strict=True):
@@ -161,7 +160,7 @@ def any_answer(brokers: Sequence[str], kind: int, content: bytes, seconds: float
 
 
 def text(content: str) -> bytes:
-    """A text as a request has it."""
+    """Encode a string for a request: its length, then its UTF-8."""
     return struct.pack(">h", len(content.encode())) + content.encode()
 
 
@@ -176,7 +175,7 @@ class Kept:
     def kafka_answer(
         self, address: str, kind: int, version: int, content: bytes, timeout: float
     ) -> bytes:
-        """As the function. After an error the next question opens a new connection."""
+        """As the module's kafka_answer. After an error the next question connects anew."""
         deadline = time.monotonic() + timeout
         sock = self._open.pop(address, None) or clients.connection(address, timeout)
         try:
@@ -206,8 +205,8 @@ LARGEST = 1 << 26  # bytes: of an answer about some hundred thousand partitions
 
 
 def parse_metadata(answer: bytes) -> tuple[Metadata, dict[str, Partition]]:
-    """A Metadata response of version 1, without its leading size. Raises ConnectionError where it
-    is none.
+    """Parse a Metadata response (version 1, without its leading size) into the cluster's metadata
+    and the partitions by name. Raises ConnectionError if it is malformed.
     """
     read = Answer(answer)
     brokers: dict[int, str] = {}

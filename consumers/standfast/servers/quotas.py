@@ -1,5 +1,4 @@
-"""How much each broker gives an application, over Kafka's own protocol: what it was told of it, and
-how it is told more. librdkafka has no such questions.
+"""Reads and sets applications' quotas over Kafka's own protocol. librdkafka has no such requests.
 
 Every question takes some brokers ("host:port"), of which any can answer, and raises OSError.
 """
@@ -22,8 +21,8 @@ USER = "User:"
 
 @dataclass(frozen=True, order=True)
 class Quota:
-    """`principal` ("User:CN=…") gets so much of each broker at `most`: bytes a second for `what`
-    "producer_byte_rate" and "consumer_byte_rate", percent of a thread for "request_percentage".
+    """A quota of `principal` ("User:CN=…") on each broker. `most` is in bytes a second if `what` is
+    "producer_byte_rate" or "consumer_byte_rate", in percent of a thread for "request_percentage".
     """
 
     principal: str
@@ -46,7 +45,7 @@ def there(brokers: Sequence[str], seconds: float) -> list[Quota]:
 
 
 def give(brokers: Sequence[str], quotas: Iterable[Quota], seconds: float) -> None:
-    """Set them."""
+    """Set the quotas, within `seconds`."""
     entries = [
         struct.pack(">i", 1) + text("user") + text(quota.principal.removeprefix(USER))
         + struct.pack(">i", 1) + text(quota.what) + struct.pack(">d?", quota.most, False)
@@ -62,8 +61,8 @@ def give(brokers: Sequence[str], quotas: Iterable[Quota], seconds: float) -> Non
 
 
 def _named(entity: list[tuple[str, str]]) -> str:
-    """Whose quota it is. Somebody else may have set one for a client's id, or a default for all:
-    these get names that match no principal of ours.
+    """Return the principal of a quota. A quota that somebody set for a client id, or as a default,
+    gets a name that matches no principal of ours.
     """
     if [kind for kind, _ in entity] == ["user"] and entity[0][1]:
         return USER + entity[0][1]

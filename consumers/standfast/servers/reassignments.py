@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 ALTER, LIST, DESCRIBE_DISKS = 45, 46, 35  # the protocol's numbers of the requests
-DONE_ALREADY = 85  # NO_REASSIGNMENT_IN_PROGRESS: what is to be taken back has ended
+DONE_ALREADY = 85  # NO_REASSIGNMENT_IN_PROGRESS: nothing is left to cancel
 SECONDS = 10.0  # for an answer
 TAGS = b"\0"  # no further fields
 
@@ -28,8 +28,8 @@ Place = tuple[str, int]  # a partition: its topic and number
 
 @dataclass(frozen=True)
 class Reassignment:
-    """Broker ids: all that hold the partition now, those that are being filled, and those whose
-    copy goes when these are in sync.
+    """A move in progress, as broker ids: all `replicas` now, the ones it is `adding`, and the ones
+    it is `removing` once the new ones are in sync.
     """
 
     replicas: tuple[int, ...]
@@ -47,8 +47,8 @@ class Disk:
 
 
 def begin(brokers: Sequence[str], wanted: Mapping[Place, Sequence[int] | None]) -> None:
-    """Have partitions held by other brokers, the preferred leader first; None takes back what is
-    under way. Returns when the controller has noted it.
+    """Move partitions to the `wanted` replicas, the preferred leader first. None cancels a
+    partition's move. Returns when the controller has noted the request.
     """
     topics: dict[str, list[bytes]] = {}
     for (topic, number), replicas in wanted.items():
@@ -105,7 +105,7 @@ def disk(broker: str) -> Disk:
 
 
 def _controller(brokers: Sequence[str], kind: int, content: bytes) -> Answer:
-    """The controller's answer, behind the error that every such answer begins with."""
+    """Return the controller's answer, read past its leading error field. Raises OSError."""
     why = "no broker was named"
     for broker in brokers:
         try:

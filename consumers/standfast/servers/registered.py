@@ -1,5 +1,5 @@
-"""What ZooKeeper holds of Kafka's partitions, read at once: all questions are asked together. And
-how a broker that may not lead is taken out of an in-sync set.
+"""Reads the partitions' states from ZooKeeper, with all requests in flight at once. Also takes a
+broker that must not lead out of an in-sync set.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 @dataclass(frozen=True)
 class State:
     """A partition as its controller and leader noted it. `mtime` in Unix ms, ZooKeeper's clock.
-    `rescued`: an operator decided that who is in sync leads, also with a copy that is damaged.
+    `rescued`: an operator decided that the in-sync replica leads, even if its copy is damaged.
     """
 
     leader: int
@@ -27,7 +27,7 @@ class State:
     rescued: bool = False
 
 
-RESCUED = "standfast_rescued"  # in a partition's state; Kafka's next change of it leaves it out
+RESCUED = "standfast_rescued"  # a key in a partition's state; Kafka's next write drops it
 NONE = State(-1, (), -1, 0)  # the controller has not given it a state yet
 
 
@@ -67,11 +67,11 @@ def cut(
     client: KazooClient, me: int, name: str, seen: State, to: Collection[int], patience: float
 ) -> bool:
     """Take brokers out of the in-sync set of a partition ("trades-0") that nobody leads, as its
-    controller does; `to` is who stays. False where somebody changed it since it was `seen`, or one
-    of its members but `me` is registered by now. Raises errors().
+    controller does; `to` stay. Returns False if the state changed since it was `seen`, or a member
+    other than `me` is registered by now. Raises errors().
 
-    The controller reads it again before it elects. Under a living leader it must never be done:
-    that one changes the set by the version that it knows, and could not any more.
+    The controller rereads the state before it elects. Never do this under a live leader: it changes
+    the set by the version that it knows, and no longer could.
     """
     from kazoo.exceptions import KazooException
 
@@ -86,7 +86,7 @@ def cut(
     after = {**content, "isr": sorted(to), "leader": leader, "leader_epoch": epoch}
     transaction = client.transaction()
     for other in sorted(set(seen.isr) - {me}):
-        # A transaction has no word for "is not there". This one fails where it is, and leaves none.
+        # A transaction cannot check that a node is absent. Create and delete fail if it exists.
         transaction.create(f"/brokers/ids/{other}")
         transaction.delete(f"/brokers/ids/{other}")
     transaction.set_data(path, json.dumps(after).encode(), seen.version)
@@ -95,7 +95,7 @@ def cut(
 
 
 def errors() -> tuple[type[BaseException], ...]:
-    """What a question to ZooKeeper may raise; a ValueError or KeyError: a node is not Kafka's."""
+    """Return the errors of a question to ZooKeeper. ValueError, KeyError: a malformed node."""
     from kazoo.exceptions import KazooException
     from kazoo.handlers.threading import KazooTimeoutError
 

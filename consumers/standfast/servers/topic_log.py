@@ -19,7 +19,7 @@ PAUSE = 0.2  # seconds between two questions
 BATCH = 10_000
 WAIT = 0.1  # seconds in which a batch fills
 SILENCE = 30.0  # seconds without a word of a partition, after which it counts as unreadable
-READING = 10.0  # seconds to read in, at least, however late the ends were known
+READING = 10.0  # seconds for reading, at least, however long finding the ends took
 
 
 def partitions(consumer: Consumer, topic: str, seconds: float = ANSWER) -> list[int]:
@@ -38,8 +38,8 @@ def partitions(consumer: Consumer, topic: str, seconds: float = ANSWER) -> list[
 
 
 def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> dict[int, int]:
-    """By partition the first offset stored at a time (Unix ms) or later; where there is none, the
-    end. Raises KafkaException.
+    """Return each partition's first offset stored at `time_ms` (Unix ms) or later, or else its end.
+    Raises KafkaException.
     """
     from confluent_kafka import KafkaException, TopicPartition
 
@@ -48,7 +48,7 @@ def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> di
     asked = [TopicPartition(topic, number, time_ms) for number in ends]
     answers = consumer.offsets_for_times(asked, timeout=ANSWER)
     for place in answers:
-        if place.error:  # of one partition alone: its offset says nothing
+        if place.error:  # an error of this partition only: its offset is meaningless
             raise KafkaException(place.error)
     found = {place.partition: place.offset for place in answers}
     return {n: found[n] if 0 <= found[n] <= end else end for n, end in ends.items()}
@@ -67,9 +67,9 @@ class Next:
 def following(
     consumer: Consumer, places: Sequence[TopicPartition], seconds: float
 ) -> dict[tuple[str, int], Next]:
-    """What each position reads next, by topic and partition. The markers of transactions are no
-    records: a group that has only these before it has read everything. `consumer` reports a
-    partition's end; what was not heard of within `seconds` is left out. Raises KafkaException.
+    """Return the next record at each position, by (topic, partition). Transaction markers are no
+    records: a group with only markers ahead has read everything. `consumer` must report a
+    partition's end. A partition that is silent for `seconds` is left out. Raises KafkaException.
     """
     deadline = time.monotonic() + seconds
     wanted = {(place.topic, place.partition) for place in places}
@@ -94,8 +94,8 @@ def following(
 
 @dataclass
 class Stretch:
-    """One partition's records from the offset `start` up to before `end`, in order; why not all of
-    them could be read is in `complaint` then. `consumer` reports a partition's end.
+    """Iterates over one partition's records from offset `start` to `end` (exclusive). Afterwards
+    `complaint` says why the reading ended early. `consumer` must report a partition's end.
     """
 
     consumer: Consumer
@@ -113,7 +113,7 @@ class Stretch:
         self.consumer.assign([TopicPartition(self.topic, self.number, self.start)])
         heard, left = time.monotonic(), self.end - self.start
         while time.monotonic() - heard < SILENCE:
-            messages = self.consumer.consume(min(BATCH, left), WAIT)  # more would be waited for
+            messages = self.consumer.consume(min(BATCH, left), WAIT)  # a larger batch would wait
             for message in messages:
                 error, offset = message.error(), message.offset()
                 if error is not None and error.name() != "_PARTITION_EOF":
@@ -121,13 +121,13 @@ class Stretch:
                     return
                 if offset is None or offset >= self.end:
                     return
-                # An end below `end` is none: a new leader may not know yet how far its log goes.
+                # Ignore an EOF below `end`: a new leader may not know yet how far its log goes.
                 if error is None:
                     yield message
                     left = self.end - offset - 1
                     if not left:
                         return
-            if messages:  # whoever takes them may have taken long
+            if messages:  # the caller may have taken long over them
                 heard = time.monotonic()
         self.complaint = f"nothing was heard of it for {SILENCE:.0f} s"
 
@@ -141,9 +141,10 @@ class Stretch:
 class TopicLog:
     """A topic's records: each partition in order, up to the high watermark that it has at first.
 
-    `consumer` reports a partition's end (enable.partition.eof), and is closed by the reading. What
-    was not read within `seconds` is in `unread` then, by partition: why. With `silence`, `seconds`
-    bound only the question for the ends, and the reading lasts until no record came for so long.
+    `consumer` must report a partition's end (enable.partition.eof); the reading closes it.
+    Afterwards `unread` says why a partition was not read within `seconds`. With `silence`,
+    `seconds` bound only the question for the ends, and the reading lasts until no record came for
+    so long.
     """
 
     consumer: Consumer
@@ -198,8 +199,8 @@ class TopicLog:
             raise OSError(f"kafka: {self.topic}: not read{bound}: {self.unread}")
 
     def _spans(self, deadline: float) -> dict[int, int]:
-        """Where each partition's reading starts; a partition says for seconds after a fault that
-        its end is not known.
+        """Return each partition's start offset, and fill `ends`. Retries until `deadline`: after a
+        fault, a partition's end is unknown for some seconds.
         """
         from confluent_kafka import KafkaException, TopicPartition
 

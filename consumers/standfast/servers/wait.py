@@ -1,7 +1,7 @@
 """Wait until this host's Kafka or ZooKeeper serves.
 
 ZooKeeper serves when it leads or follows; Kafka when its broker answers and is registered, as its
-own answer to a Metadata request says. Ends with 0 then, or with 1 and a sentence that says what
+own answer to a Metadata request says. Exits with 0 then, or with 1 and a sentence that says what
 was waited for, and what was seen last.
 """
 
@@ -69,7 +69,7 @@ def wait_until(look: Callable[[float], str], server: Server, deadline: float) ->
 
 
 def lacking(server: Server, all_brokers: bool, timeout: float) -> str:
-    """What is still lacking, in words; "" where the server serves. OSError: no answer."""
+    """Return what is still lacking, or "" if the server serves. Raises OSError for no answer."""
     if server.kind == "zookeeper":
         mode = questions.zookeeper_mode(server.address, timeout)
         return "" if mode else "it answers, but has neither a leader nor is one"

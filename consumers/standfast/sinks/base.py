@@ -1,7 +1,7 @@
 """Where records are kept: what every sink promises.
 
-A batch is one transaction. A record's key is (topic id, partition, offset): what is there
-already is left out, and what is there with another content is kept beside it as a conflict.
+A batch is one transaction. A record's key is (topic id, partition, offset): a stored record is
+skipped, and another content under a stored key is kept as a conflict.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from standfast.records import Key, Record
 
 CANARY_DAYS = 7
-UPGRADE_SECONDS = 3.0  # how long one attempt waits for tables that are brought to this version
+UPGRADE_SECONDS = 3.0  # how long one attempt waits for the tables' upgrade
 RACES = 5  # how often a batch is judged anew because another collector wrote the same keys
 
 
@@ -36,11 +36,11 @@ class Raced(Unavailable):
 
 
 class TooSlow(Unavailable):
-    """The sink did not take so much in the time there is: try with less."""
+    """The sink did not store the batch in time: try a smaller one."""
 
 
 class Outdated(UserError):
-    """Opened to read, a sink whose tables are of an earlier version."""
+    """The sink was opened to read, and its tables are of an earlier version."""
 
 
 class Refused(Exception):
@@ -54,7 +54,9 @@ class Sink(ABC):
     """A durable place for records. Not safe for several threads."""
 
     def __init__(self, consumer: str, host: str, canary: str | None, create: bool) -> None:
-        """`consumer` and `host` sign what is stored; `canary` is the topic of its own table."""
+        """`consumer` and `host` name the writer in stored rows. Records of the topic `canary` go to
+        the canary table.
+        """
         self.consumer, self.host, self.canary, self._create = consumer, host, canary, create
         self.new = False  # opened to read, and nothing was ever stored here: it has no rows
         self._pruned = 0.0
@@ -64,17 +66,15 @@ class Sink(ABC):
     @property
     @abstractmethod
     def name(self) -> str:
-        """How messages call it."""
+        """The sink's name in messages: its file's path, or its database's URL."""
 
     @abstractmethod
     def open(self) -> None:
-        """Connect; make the tables where there are none, and bring those of an earlier version to
-        this one. Raises Unavailable, UserError.
-        """
+        """Connect, make missing tables and upgrade old ones. Raises Unavailable, UserError."""
 
     @abstractmethod
     def close(self) -> None:
-        """Let go; never raises. The next write opens it again."""
+        """Close the connection; never raises. The next write opens it again."""
 
     @abstractmethod
     def rows(self, query: str, parameters: Sequence[Any] = ()) -> Iterator[Row]:
@@ -94,7 +94,7 @@ class Sink(ABC):
 
     @abstractmethod
     def _insert(self, query: str, rows: list[Row] | Records) -> int:
-        """Run an INSERT or DELETE for each row; how many rows there were."""
+        """Run an INSERT or DELETE for each row. Returns how many rows it changed."""
 
     @abstractmethod
     def _has_tables(self) -> bool: ...
@@ -116,14 +116,14 @@ class Sink(ABC):
 
     @abstractmethod
     def _failure(self, error: Exception) -> Exception:
-        """Unavailable, TooSlow or Refused for whatever the driver raised."""
+        """Return the Unavailable, TooSlow or Refused that stands for a driver's error."""
 
     def _bounded(self) -> AbstractContextManager[None]:
-        """Around a transaction: raises where it takes too long."""
+        """Return a context for one transaction, which raises if that takes too long."""
         return nullcontext()
 
     def write(self, batch: Sequence[Record]) -> Written:
-        """Store a batch in one transaction; when this returns it is on disk, and once.
+        """Store a batch in one transaction, each record once. Returns the counts, once on disk.
 
         Raises Unavailable (or TooSlow) or Refused; then nothing of the batch is stored.
         """
@@ -132,7 +132,7 @@ class Sink(ABC):
         return self._transaction(lambda: self._store(records, canaries))
 
     def revive(self, batch: Sequence[Record]) -> Written:
-        """As write, of dead letters: the transaction that stores them takes them out of these."""
+        """As `write`, and delete the records from dead_letters in the same transaction."""
 
         def work() -> Written:
             written = self._store(list(batch), [])
@@ -142,16 +142,16 @@ class Sink(ABC):
         return self._transaction(work)
 
     def dead(self, letters: Sequence[tuple[Record, str]], maimed: Collection[Key] = ()) -> None:
-        """Note (record, reason) of what is in the dead-letter topic. Raises as write does.
+        """Note (record, reason) of each letter in the dead-letter topic. Raises as `write` does.
 
-        `maimed`: those that it has without their value, their key or their headers.
+        `maimed`: the records whose letter lacks the value, the key or the headers.
         """
         now = _now()
         rows = [dead_letter(r, why, now, self.host, r.id not in maimed) for r, why in letters]
         self._transaction(lambda: self._insert(schema.INSERT_DEAD, rows))
 
     def known_dead(self, batch: Sequence[Record]) -> set[Key]:
-        """Which of the records `dead` noted before. Raises as write does."""
+        """Return the keys of the records that `dead` noted before. Raises as `write` does."""
         return self._transaction(lambda: {r.id for r in batch if self._execute(schema.DEAD, r.id)})
 
     def takes(self, like: Record) -> bool:
@@ -256,7 +256,7 @@ class Sink(ABC):
         judged = judge(records, self._hashes(records), self._numbers(records))
         rows = Records(judged.rows, now, self.host)
         if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows):
-            # A zombie of a takeover: it and its heir read the same records for a moment.
+            # After a takeover the old and the new owner read the same records for a moment.
             raise Raced("another collector is writing the same records")
         odd = [(*columns(r), now, self.host) for r in judged.written.conflicts]
         if odd:

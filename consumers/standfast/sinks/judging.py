@@ -19,7 +19,7 @@ class Written:
     seen: int = 0  # stored before, with the same content
     repeats: int = 0  # new, but the feed had sent them under another offset already
     conflicts: list[Record] = field(default_factory=list)  # the key is taken by another content
-    clashes: list[Record] = field(default_factory=list)  # the feed's number is: stored as new
+    clashes: list[Record] = field(default_factory=list)  # feed's number taken; stored as new
 
 
 @dataclass(slots=True)

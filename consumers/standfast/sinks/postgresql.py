@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from standfast.sinks.rows import Records, Row
 
 BOUND = 4.0  # seconds for one transaction: well under the watchdog's ten
-# A machine that dies without a word leaves its transaction open, and its records locked: the server
-# is to notice within seconds too, or who takes over stands still until the machine is back.
+# A machine that dies silently leaves its transaction open and its records locked. The server must
+# notice within seconds, or the collector that takes over waits until the machine is back.
 LET_GO = (
     "-c tcp_keepalives_idle=2 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3 "
     f"-c tcp_user_timeout={int(BOUND * 1000)} -c idle_in_transaction_session_timeout=10s"
@@ -82,14 +82,14 @@ class PostgresSink(Sink):
             raise
 
     def _connected(self, seconds: float) -> psycopg.Connection[Row]:
-        """A connection whose statements may take `seconds`; 0: as long as they do."""
+        """Return a connection with a statement time-out of `seconds`; 0 is none."""
         import psycopg
 
         return psycopg.connect(
             **self._connect,  # type: ignore[arg-type]
             autocommit=True,
-            # Of several servers ("a,b") the one that takes writes: after a failover the first is a
-            # standby. Each is tried for so long, and the watchdog waits for ten seconds.
+            # Of several servers ("a,b") take the one that takes writes: after a failover the first
+            # is a standby. Each gets connect_timeout; the watchdog waits ten seconds.
             target_session_attrs="read-write",
             connect_timeout=2 if "," in str(self._connect.get("host")) else 3,
             keepalives_idle=2,
@@ -104,7 +104,7 @@ class PostgresSink(Sink):
         )
 
     def _has_tables(self) -> bool:
-        # Not to_regclass: in a transaction that looked in vain it does not see what others made.
+        # Not to_regclass: after a miss, it does not see a table made during this transaction.
         found = """SELECT 1 FROM pg_tables WHERE tablename = 'standfast_schema'
             AND schemaname = ANY (current_schemas(false))"""
         return bool(self._execute(found, ()))
@@ -116,7 +116,7 @@ class PostgresSink(Sink):
             self._make_tables(_typed)
 
     def rehearse(self) -> None:
-        """Make the tables and take them back: is there the right to? Raises Unavailable."""
+        """Check the right to make the tables: make them and roll back. Raises Unavailable."""
         import psycopg
 
         try:
@@ -130,8 +130,8 @@ class PostgresSink(Sink):
 
     def _upgrade(self) -> None:
         with self._connected(0) as connection, connection.transaction():
-            # Whoever writes or reads meanwhile waits for the locks, or gives up and comes again; so
-            # does this, where one of them takes too long.
+            # Writers and readers wait for these locks, or give up and retry. So does the upgrade,
+            # if one of them holds a lock for too long.
             connection.execute(f"SET LOCAL lock_timeout = {int(BOUND * 1000)}")
             connection.execute("SELECT pg_advisory_xact_lock(%s)", (MAKE_TABLES_LOCK,))
             if connection.execute(schema.NOTED).fetchall() == [(1,)]:
@@ -200,8 +200,8 @@ class PostgresSink(Sink):
             return cursor.rowcount
 
     def _copied(self, cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
-        """Whether COPY took the records. Where it did not, none is stored, and INSERT has the last
-        word: COPY fails at a key that another collector has just stored, and at row security.
+        """Store the rows by COPY. Returns False, with nothing stored, if INSERT must decide: COPY
+        fails on a key that another collector has just stored, and on row security.
         """
         import psycopg
 
@@ -225,7 +225,7 @@ class PostgresSink(Sink):
     def _first_of_feed(
         self, feed: str, topic: str, sequences: list[int]
     ) -> Iterable[tuple[int, bytes | None, bytes | None]]:
-        array = f"{{{','.join(map(str, sequences))}}}"  # of a list the driver would weigh each one
+        array = f"{{{','.join(map(str, sequences))}}}"  # as text: the driver checks each list item
         return self._execute(FIRST_OF_FEED, (array, feed, topic))
 
     def _failure(self, error: Exception) -> Exception:
@@ -258,8 +258,8 @@ def _typed(statement: str) -> Any:
 
 
 def _line(error: Exception) -> str:
-    """What the error says, without the record: the server's details repeat it, and what it says of
-    data that it cannot read quotes them.
+    """Return the error's text without the record. The server's details repeat the record, and its
+    message about unreadable data quotes them.
     """
     import psycopg
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from standfast.records import Record
 
 Row = tuple[Any, ...]
-NOTHING = (None, None, "[]", None, None, b"")  # the least that a record can be: what ANY selects
+NOTHING = (None, None, "[]", None, None, b"")  # an empty record, in the columns of schema.ANY
 
 
 def columns(r: Record) -> Row:

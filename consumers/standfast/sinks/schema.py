@@ -69,8 +69,8 @@ TABLES = (
     """CREATE INDEX canary_by_age ON canary (stored_at)""",
 )
 
-# What makes version 1's tables those above, in one transaction. There the first of a feed's number
-# was the first in any topic: copies in another topic were marked as repeats, and are no more.
+# Upgrades version 1's tables, in one transaction. Version 1 counted a feed's number across all
+# topics, so it marked copies in another topic as repeats. They are repeats no more.
 _SAME = "r.feed = records.feed AND r.topic = records.topic AND r.sequence = records.sequence"
 FROM_VERSION_1 = (
     "DROP INDEX records_of_feed",

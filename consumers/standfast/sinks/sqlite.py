@@ -26,7 +26,7 @@ class SqliteSink(Sink):
     def __init__(
         self, path: Path, consumer: str, host: str, canary: str | None = None, create: bool = True
     ) -> None:
-        """`create` false: only to read; UserError where not even the file's folder is there."""
+        """`create` false: only to read; `open` raises UserError if the file's folder is missing."""
         super().__init__(consumer, host, canary, create)
         self._path = path
         self._connection: sqlite3.Connection | None = None

@@ -25,13 +25,13 @@ class Event:
     hosts: tuple[str, ...] = ()
 
     def as_sample(self) -> Sample:
-        """For Prometheus, which keeps it when its machine has died."""
+        """Return the event as a sample: Prometheus keeps it even if its machine dies."""
         labels = {"kind": self.kind, "sentence": self.sentence, "id": f"{self.at:.3f}"}
         return sample("event_timestamp_seconds", self.at, **labels)
 
     @classmethod
     def of(cls, one: Sample) -> Event:
-        """Of such a sample, with its label `host`."""
+        """Return the event in a sample made by `as_sample`, which must have the label `host`."""
         said = one.labels
         return event(one.value, said.get("kind", ""), said.get("sentence", ""), said["host"])
 
@@ -44,8 +44,8 @@ def event(at: float, kind: str, sentence: str, *hosts: str) -> Event:
 
 
 def merged(events: Iterable[Event]) -> list[Event]:
-    """The oldest first. What several machines tell at about the same time is one event, and so is
-    a fault or an alarm that comes again and again.
+    """Return the events, the oldest first. What several machines report at about the same time
+    becomes one event, and so does a fault or an alarm that repeats.
     """
     groups: list[list[Event]] = []
     latest: dict[tuple[str, str], list[Event]] = {}

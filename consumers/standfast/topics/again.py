@@ -18,7 +18,7 @@ class Unavailable(Failure):
 
 
 def answer(ask: Callable[[], T], end: float) -> T:
-    """What `ask` returns. Raises Unavailable where it still does so at `end` (monotonic)."""
+    """Call `ask` until it returns. Raises its last Unavailable at `end` (monotonic)."""
     for _ in turns(end - time.monotonic(), PAUSE):
         try:
             return ask()

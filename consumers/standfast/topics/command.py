@@ -1,9 +1,9 @@
 """Check a cluster's topics against a file, or create and alter them.
 
---check prints the differences as a JSON list, and ends with 0 (none) or 2 (some); --apply makes
-them good, prints what it did, and waits until every partition has its leader and all its
-replicas in sync. What cannot be done in place (fewer partitions, another replication factor,
-other leaders) is refused: then nothing at all is changed, and the exit code is 1.
+--check prints the differences as a JSON list, and exits with 0 (none) or 2 (some); --apply removes
+them, prints what it did, and waits until every partition has its leader and all its replicas in
+sync. What cannot be done in place (fewer partitions, another replication factor, other leaders) is
+refused: then nothing at all is changed, and the exit code is 1.
 """
 
 from __future__ import annotations
@@ -54,17 +54,17 @@ if TYPE_CHECKING:
 # after a new look, goes to the new one.
 PATIENCE = 5.0
 CONTACT = 5.0  # seconds until one of the brokers answers, two of three being dead
-EACH = 0.1  # seconds that the deadline is longer for each partition and each right
+EACH = 0.1  # seconds added to the deadline for each partition and each grant
 
 
-# What passes by itself while a new controller is found, beside what librdkafka calls retriable.
+# Errors that pass while a new controller is elected, beside those librdkafka calls retriable.
 PASSING = {
     KafkaError._TIMED_OUT,
     KafkaError._TRANSPORT,
     KafkaError.REQUEST_TIMED_OUT,
     KafkaError.NOT_CONTROLLER,
-    KafkaError.UNKNOWN_TOPIC_OR_PART,  # one broker has heard of a new one, and another not yet
-    # Of a request that came twice: the first took longer than it was waited for.
+    KafkaError.UNKNOWN_TOPIC_OR_PART,  # not every broker knows a new topic yet
+    # From a repeated request: the first one timed out, and succeeded.
     KafkaError.TOPIC_ALREADY_EXISTS,
     KafkaError.INVALID_PARTITIONS,
 }
@@ -79,7 +79,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """0: as desired; 2: differences (--check); 1: refused, or the cluster did not answer."""
+    """Return 0, or 2 if --check finds differences. Raises Failure: refused, or no answer."""
     desired = read(args.config)
     admin = clients.admin(desired.bootstrap)
     size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)

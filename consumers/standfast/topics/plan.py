@@ -26,8 +26,9 @@ ELSEWHERE = (
 
 @dataclass(frozen=True)
 class Topic:
-    """A topic as it should be. With `leaders_by_broker` the i-th partition's preferred leader
-    is the i-th broker, so that a record to each partition passes through each broker."""
+    """A topic as it should be. With `leaders_by_broker`, the i-th partition's preferred leader is
+    the i-th broker, so that a record to each partition passes through each broker.
+    """
 
     name: str
     partitions: int
@@ -88,7 +89,7 @@ class Change:
 
     @property
     def sentence(self) -> str:
-        """All of it, for a person."""
+        """The difference as one sentence, for a person."""
         if self.kind == CREATE:
             return f"topic {self.topic} does not exist: to be created with {self.expected}"
         if self.kind == GRANT:
@@ -147,7 +148,7 @@ def differences(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
 
 
 def not_allowed(wanted: Iterable[Grant], there: Iterable[Grant]) -> list[Change]:
-    """What should be allowed or forbidden, and is not. Pure."""
+    """Return a Change for each wanted grant that the cluster lacks. Pure."""
     known = set(there)
     return [_grant(one) for one in wanted if one not in known]
 
@@ -159,7 +160,7 @@ def _grant(of: Grant) -> Change:
 
 
 def not_limited(wanted: Iterable[Quota], there: Iterable[Quota]) -> list[Change]:
-    """Who gets more or less of a broker than listed. Pure."""
+    """Return a Change for each wanted quota that the cluster lacks or has otherwise. Pure."""
     known = {(q.principal, q.what): q.most for q in there}
     found = [(q, known.get((q.principal, q.what))) for q in wanted]
     return [
@@ -170,7 +171,7 @@ def not_limited(wanted: Iterable[Quota], there: Iterable[Quota]) -> list[Change]
 
 
 def not_known(wanted: Iterable[str], there: Iterable[str]) -> list[Change]:
-    """Who should have a password, and has none. Pure."""
+    """Return a Change for each user who should have a password and has none. Pure."""
     known = set(there)
     return [Change(name, PASSWORD, "password", "set", None) for name in wanted if name not in known]
 
@@ -187,7 +188,7 @@ def _replica_differences(topic: Topic, brokers: tuple[int, ...], found: Actual) 
     for number, replicas in enumerate(found.replicas):
         apart = {"replicas": (topic.replication, len(replicas))}
         leader = assignment(number, topic.replication, brokers)[0]
-        # A broker that holds none of them is new: it leads once `fab add` gave it its share.
+        # A broker without any replica of the topic is new: it leads only after `fab add`.
         if topic.leaders_by_broker and number < topic.partitions and leader in hold:
             apart["preferred leader"] = (leader, replicas[0] if replicas else -1)
         changes += [
@@ -205,8 +206,9 @@ def assignment(partition: int, replication: int, brokers: tuple[int, ...]) -> li
 
 
 def normal(value: str) -> str:
-    """A setting's value so that two spellings of the same one are equal: case of booleans,
-    blanks in lists, signs and leading zeros of whole numbers, 0.50 and 0.5."""
+    """Return a setting's value in a form in which equal values compare equal: case of booleans,
+    blanks in lists, signs and leading zeros of whole numbers, 0.50 and 0.5.
+    """
     parts = [part.strip() for part in value.split(",")]
     return ",".join(_normal_part(part) for part in parts)
 

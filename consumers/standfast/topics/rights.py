@@ -1,4 +1,4 @@
-"""What applications may do, and how much of each broker they get, made what a list says."""
+"""Brings the applications' grants, quotas and passwords in line with a list."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ OPEN = ("/", "/consumers", "/zookeeper", "/zookeeper/quota")
 
 
 def differences(admin: AdminClient, desired: Desired) -> list[Change]:
-    """What is not as it is listed. Raises Unavailable where that cannot be read."""
+    """Return the grants, quotas and passwords that differ from the list. Raises Unavailable."""
     allowed, limited = _there(admin, desired)
     found = [*not_allowed(desired.grants, allowed), *not_limited(desired.quotas, limited)]
     if desired.passwords:
@@ -43,7 +43,7 @@ def differences(admin: AdminClient, desired: Desired) -> list[Change]:
 
 
 def give(admin: AdminClient, desired: Desired, end: float) -> None:
-    """Make it so; Failure at `end` (monotonic)."""
+    """Set the missing grants and quotas. Retries until `end` (monotonic), then raises Failure."""
     while True:
         allowed, limited = answer(lambda: _there(admin, desired), end)
         denied = sorted(set(desired.grants) - set(allowed))
@@ -64,8 +64,8 @@ def give(admin: AdminClient, desired: Desired, end: float) -> None:
 
 
 def give_passwords(admin: AdminClient, path: Path, end: float) -> None:
-    """Set those in the file at `path`, by application: nobody can see whether Kafka has the same.
-    Failure at `end` (monotonic).
+    """Set every password in the file at `path`: Kafka cannot be asked whether it has the same.
+    Retries until `end` (monotonic), then raises Failure.
     """
     wanted = textfile.toml(path)["passwords"]
     for _ in turns(end - time.monotonic(), PAUSE):
