@@ -2,8 +2,8 @@
 
     python -m drills --seed 7 --faults 200
 
-Leaves its evidence in build/drills/. Ends with 0 only where the verdict is good; with 3 where it is
-good and a pause missed its target.
+Leaves its evidence in build/drills/. Exits with 0 only where the verdict is good; with 3 where it
+is good and a pause missed its target.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def _parsed(arguments: list[str] | None) -> argparse.Namespace:
 
 
 def _command(options: argparse.Namespace) -> str:
-    """The command that does the same again."""
+    """Return the command line that repeats this run."""
     given = {"--faults": options.faults, "--hours": options.hours, "--minutes": options.minutes}
     words = [f"{name} {value:g}" for name, value in given.items() if value]
     words += [f"--rate {options.rate:g}"] if options.rate != RATE else []
@@ -94,7 +94,7 @@ def _seconds(options: argparse.Namespace) -> float | None:
 
 
 def names(cluster: Cluster) -> Names:
-    """Who is there to be hit."""
+    """Return the names of the machines and services that a fault may hit."""
     return Names(
         tuple(cluster.hosts),
         tuple(cluster.witnesses),

@@ -98,7 +98,7 @@ def capture(name: str, cluster: Cluster, sets: Sets, lab: Lab) -> None:
 
 
 def whole(cluster: Cluster, sets: Sets) -> Snapshot:
-    """The cluster, where nothing is wrong with it. Raises NotYet."""
+    """Return a snapshot of the cluster if nothing is wrong with it. Raises NotYet."""
     seen = snapshot(ask.everything(cluster, sets))
     found: list[Finding] = [
         *health.ensemble(cluster, seen.voters),
@@ -124,8 +124,8 @@ def whole(cluster: Cluster, sets: Sets) -> Snapshot:
 
 
 def trimmed(answers: Mapping[str, Any], sets: Sets) -> dict[str, Any]:
-    """The answers without what no judgement needs. The sets' files are left out, and what the
-    inventory rendered is named by fingerprint: whoever reads this puts in what was.
+    """Return the answers without what no judgement needs. The sets' files are left out, and the
+    rendered sets are named by fingerprint: the reader of the snapshot fills them in.
     """
     found: dict[str, Any] = json.loads(json.dumps(answers))
     found["rendered"] = {
@@ -159,7 +159,7 @@ def _lines(text: str, *begins: str) -> str:
 
 
 def cut(answers: dict[str, Any]) -> dict[str, Any]:
-    """Good answers, of each kind one cut short in its middle: none of these can be parsed."""
+    """Cut one good answer of each kind in half, so that it cannot be parsed. Returns `answers`."""
     voter = answers["voters"]["kafka1"]
     voter["mntr"] = voter["mntr"][: len(voter["mntr"]) // 2].partition("zk_server_state")[0]
     half = json.dumps(answers["machines"]["kafka1"])

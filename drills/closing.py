@@ -72,11 +72,11 @@ def _count(number: int) -> Text:
 
 
 def try_next(cluster: Cluster, page: str) -> RenderableType:
-    """Three commands that work as they stand, and the address of the `page`."""
+    """Return three commands to try, ready to paste, and the address of the `page`."""
     shown = os.path.relpath(cluster.path, ROOT)
     given = "" if shown == "inventory/lab.yml" else f"INVENTORY={shown} "
     host = next(iter(cluster.hosts))
-    # The host's login shell knows $KAFKA, the one that this is typed into does not.
+    # Escape $KAFKA: the host's login shell defines it, the user's own shell does not.
     who = " --command-config \\$KAFKA_CLIENT" if cluster.tls else ""
     topics = f"'kafka-topics.sh --bootstrap-server \\$KAFKA{who} --describe --topic trades'"
     commands = {

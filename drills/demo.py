@@ -1,7 +1,7 @@
 """The demo: a lab from nothing, a stream, and everything in turn killed under it.
 
-Ends with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
-Ends with 3 where all of that holds and a pause was longer than its target.
+Exits with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
+Exits with 3 if all of that holds but a pause was longer than its target.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def main() -> int:
 
 
 def build(screen: Screen) -> None:
-    """The archives and the lab, both at once."""
+    """Build the archives and the lab, both at once. Raises Failed."""
 
     def one(what: str, name: str, *words: str) -> None:
         log = FOLDER / f"{name}.log"
@@ -87,7 +87,7 @@ def build(screen: Screen) -> None:
 
 
 def deploy(screen: Screen, cluster: Cluster) -> None:
-    """What a person types for three machines of their own, with its output in a file."""
+    """Deploy as a person would, with the output in a file; roll if stale. Raises Failed."""
     log = FOLDER / "deploy.log"
     with screen.doing("Deploying: pyinfra inventory/hosts.py deploy.py") as at:
         done = deploys.followed(cluster.path, log, at)
@@ -118,13 +118,13 @@ class Demo:
         self.stream = Stream(cluster, folder, topic=TOPIC, rate=RATE, name="demo")
         self.killed: list[str] = []  # machines that are off by our hand
         self.began = time.time()
-        self.struck = 0  # when the last of them was
+        self.struck = 0  # when the last machine was killed (Unix ms)
         names = list(self.stream.collectors)
         self.watch = Watch(cluster, self.lab, self.stream.seen, names, TOPIC)
         self.collector = names[0]
 
     def run(self) -> int:
-        """All of it; returns the exit code."""
+        """Run the story and the verification, and print the tables. Returns the exit code."""
         try:
             result = self.story()
             verified = self.verify()
@@ -139,12 +139,12 @@ class Demo:
             self.screen.say(problem, "bold red")
         if slow := missed(result):
             self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
-        # A command is not broken: it can be copied from a narrow terminal too.
+        # Do not wrap the commands: they must be copyable from a narrow terminal too.
         self.screen.console.print(try_next(self.cluster, address), soft_wrap=True)
         return 1 if not (result.good and verified) else SLOW if slow else 0
 
     def story(self) -> Result:
-        """The stream from its first record to the judgement."""
+        """Start the stream, do every fault, stop the stream, and return the result."""
         say = self.screen.say
         self.watch.start()
         with self.screen.showing(self.cluster, self.stream, self.watch):
@@ -190,7 +190,7 @@ class Demo:
         self.screen.say(f"it is back, every replica in sync again ({self.felt()})", "green")
 
     def climb(self) -> None:
-        """One machine, the second, the third with the power; and all of them back."""
+        """Kill two machines in turn, cut the third one's power, then switch all three on."""
         host = self.controller()
         self.die(host, f"{host} dies: its cable first, then every process at once. It says nothing")
         self.lives_on("machine's silent death (the controller)", "the others lead every partition")
@@ -216,7 +216,7 @@ class Demo:
             self.screen.say(f"the page says: {state}")
 
     def die(self, host: str, words: str) -> None:
-        """A machine's silent death."""
+        """Say `words`, and kill the machine silently."""
         self.screen.say(words, "bold yellow")
         self.struck = now()
         self.killed.append(host)
@@ -232,7 +232,7 @@ class Demo:
         self.screen.say(f"and what is left reads on ({self.felt()})", "green")
 
     def power_on(self) -> None:
-        """Every machine on again; what counts is the time from when they can be logged in to."""
+        """Switch every machine on. The pause counts from when sshd answers."""
         self.screen.say("all three are switched on again", "bold yellow")
 
         at = power.boot(self.lab, self.killed, self.screen.say)
@@ -258,19 +258,19 @@ class Demo:
         return wait_until(lambda: seen.brokers().controller or "", LONG, what)
 
     def felt(self) -> str:
-        """How long acknowledgements paused at the last fault."""
+        """Return a phrase: how long acknowledgements paused at the last fault."""
         pause = self.stream.faults[-1].acknowledged
         return f"acknowledgements paused for {pause.worst:.1f} s at most"
 
     def verify(self) -> bool:
-        """The verification, as `make verify` runs it."""
+        """Run the verification as `make verify` does. Returns whether it passed."""
         self.screen.say("make verify: is the cluster what the inventory says?")
         self.screen.console.file.flush()
         done = subprocess.run([sys.executable, "-m", "tests.verify"], cwd=connect.ROOT, check=False)
         return done.returncode == 0
 
     def leave_whole(self, why: str, code: int) -> int:
-        """Stop the feed, switch on what was killed, and say how things stand."""
+        """Stop the feed, switch on what was killed, and say how things stand. Returns `code`."""
         say = self.screen.say
         say(f"{why}", "bold red")
         try:

@@ -68,7 +68,7 @@ def deploy(inventory: Path, *arguments: str, seconds: float = 900) -> Deployed:
 
 
 def followed(inventory: Path, log: Path, stage: Callable[[str], None]) -> Deployed:
-    """Deploy, and call `stage` with the name of each as it begins; everything goes to `log`."""
+    """Deploy, with the output in `log`, and return the outcome. Calls `stage` with each name."""
     began = time.monotonic()
     lines: list[str] = []
     with (

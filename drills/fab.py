@@ -74,7 +74,7 @@ class Running:
         return wait_until(look, seconds, f"the task to say {pattern!r}", every=0.05)
 
     def kill(self) -> None:
-        """SIGKILL: the controller's death."""
+        """Kill the task with SIGKILL, as if the operator's machine had died."""
         self._process.kill()
         self._process.wait()
 
@@ -83,7 +83,7 @@ class Running:
         self._process.send_signal(signal.SIGINT)
 
     def end(self, seconds: float = 900) -> Done:
-        """Wait until it is over. Raises TimeoutExpired."""
+        """Wait up to `seconds` for the task's end; return the outcome. Raises TimeoutExpired."""
         code = self._process.wait(seconds)
         self._reading.join(5)
         return Done(code, self.text, time.monotonic() - self._began)

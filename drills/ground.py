@@ -20,7 +20,7 @@ from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from lab import badsector, memory
 from lab.machine import Lab, LabError
 
-ILL = (Overdue, LabError, OSError)  # what a fault that does not heal in time ends with
+ILL = (Overdue, LabError, OSError)  # the errors of a fault that does not heal in time
 BALLAST = "/var/lib/ballast"
 DROPIN = "drill.conf"
 # The database's unit, of whichever release: for a shell on its host.
@@ -54,7 +54,7 @@ class Ground:
     """The lab, the load and the list of faults. Faults may be done from several threads."""
 
     def __init__(self, cluster: Cluster, lab: Lab, stream: Stream, file: Path, say: Any) -> None:
-        """`say` is called with each Entry when it is over; it is a line of `file` by then."""
+        """`say` is called with each finished Entry, after the entry was appended to `file`."""
         self.cluster, self.lab, self.stream = cluster, lab, stream
         self.entries: list[Entry] = []
         self._units: dict[str, list[str]] = {}
@@ -67,10 +67,10 @@ class Ground:
     def fault(
         self, kind: str, rung: str, targets: Sequence[str], unit: str = ""
     ) -> Iterator[Entry]:
-        """What is done inside is one fault, until it is well again: waiting for that is inside too.
+        """Record the block as one fault, the wait for recovery included. Yields its Entry.
 
-        It is noted however it ends; one of ILL goes into its `error`, and on to the caller. The
-        pause is taken from the ledger, where the fault did not measure it itself.
+        The entry is noted however the block ends. An error of ILL goes into its `error`, and is
+        raised on. The pause comes from the ledger, unless the block measured it.
         """
         entry = Entry(kind, rung, list(targets), unit, at=now())
         try:
@@ -98,14 +98,14 @@ class Ground:
         entry.pause, entry.slowest = round(entry.pause, 3), round(entry.slowest, 3)
 
     def rewrite(self) -> None:
-        """Write the whole list again: what was found out later is in it."""
+        """Write the file of faults anew, with what was added to the entries since."""
         text = "".join(json.dumps(asdict(entry)) + "\n" for entry in self.entries)
         self._file.write_text(text)
 
     # --- what is known ---
 
     def aims(self) -> dict[str, str]:
-        """The hosts that matter most just now, by what they are."""
+        """Return the hosts that are controller, zookeeper leader and coordinator now, by role."""
         found: dict[str, str] = {}
         for name, ask in (
             ("controller", lambda: self.stream.seen.brokers().controller or ""),
@@ -119,7 +119,7 @@ class Ground:
         return {name: host for name, host in found.items() if host}
 
     def aimed(self, targets: Iterable[str]) -> list[str]:
-        """What the targets are just now: controller, zookeeper leader, coordinator."""
+        """Return the targets' roles just now: controller, zookeeper leader, coordinator."""
         targets = set(targets)
         return [aim for aim, host in self.aims().items() if host in targets]
 
@@ -137,9 +137,9 @@ class Ground:
         return ""
 
     def lead_on_a_host(self) -> None:
-        """Where a witness leads ZooKeeper, let the witnesses rest until a host has taken it over.
+        """If a witness leads ZooKeeper, stop the witnesses' voters until a host leads.
 
-        The voter with the highest number wins, so that it mostly is a witness.
+        The voter with the highest number wins, so the leader is usually a witness.
         """
         resting = list(self.cluster.witnesses)
         if self.zookeeper_leader() not in resting:
@@ -223,11 +223,11 @@ class Ground:
             self.lab.cut(*names)
 
     def boot(self, names: Iterable[str], entry: Entry | None = None, wait: bool = True) -> int:
-        """Switch hosts on; when (Unix ms) sshd answered on the last one (drills.power)."""
+        """Switch hosts on. Returns when (Unix ms) sshd answered on the last one (drills.power)."""
         return power.boot(self.lab, names, entry.say if entry else lambda _: None, wait)
 
     def run(self, host: str, script: str, seconds: float = 30) -> str:
-        """A shell script on a host, as root."""
+        """Run a shell script on a host, as root, and return its output. Raises OSError."""
         return connect.run(self.cluster, host, f"sh -c {shlex.quote(script)}", seconds)
 
     # --- what is put back ---
@@ -248,7 +248,7 @@ class Ground:
         return problems
 
     def _sweep(self, host: str) -> None:
-        """Take a host's rules, ballast and drop-ins away, and let what stands still go on."""
+        """Remove a host's firewall rules, ballast and drop-ins; continue and start its units."""
         memory.unlimited(self.lab, host)
         units = self.services(host) if host in self.cluster.nodes else []
         names = DATABASE if host in self.cluster.databases else shlex.join(units)

@@ -25,12 +25,12 @@ class Pause:
 
     @property
     def worst(self) -> float:
-        """The longest of a single partition, which the whole hides."""
+        """The longest pause of any one partition, in seconds. The stream as a whole hides it."""
         return max(self.by_partition.values(), default=self.longest)
 
 
 def longest_gap(times: Sequence[int], begin: int, end: int) -> float:
-    """The longest gap, in seconds, of those that overlap `begin` to `end`.
+    """Return the longest gap between `times` that overlaps `begin` to `end`, in seconds.
 
     `times` ascend. After the last one the gap lasts until `end`: what never came back counts.
     """
@@ -45,7 +45,7 @@ def longest_gap(times: Sequence[int], begin: int, end: int) -> float:
 
 
 def pause(times: Mapping[int, Sequence[int]], begin: int, end: int) -> Pause:
-    """The pauses between `begin` and `end` of what happened at `times`, ascending by partition."""
+    """Return the pauses from `begin` to `end`. `times` has each partition's times, ascending."""
     near = (
         series[max(0, bisect_right(series, begin) - 1) : bisect_left(series, end) + 1]
         for series in times.values()
@@ -77,7 +77,7 @@ class History:
 
     @property
     def slowest(self) -> float:
-        """What the slowest single acknowledgement took."""
+        """The slowest acknowledgement's latency, in seconds."""
         return max(self._latency, default=0.0) / 1000
 
     def add(self, line: Acknowledgement) -> None:
@@ -87,7 +87,7 @@ class History:
             self.runs.append(line.at)
         elif self._ended:
             self.longest = max(self.longest, (line.at - self._ended[-1]) / 1000)
-        # A clock that is set back for a moment must not break the order that is searched in.
+        # Keep the times ascending for bisect, even if the clock is set back for a moment.
         at = max(line.at, self.last or 0)
         self._ended.append(at)
         self._latency.append(line.latency)
@@ -97,7 +97,7 @@ class History:
         offsets.append(max(line.offset, offsets[-1] if offsets else 0))
 
     def pause(self, begin: int, end: int) -> Pause:
-        """How long acknowledgements stood still between two times; ends of runs are no pause."""
+        """Return the pause between two times. A gap between two runs of the feed is no pause."""
         starts = [start for start in self.runs[1:] if begin < start < end]
         if starts:
             # Between two runs nobody sent: only what lies after the last start is the cluster's.
@@ -114,18 +114,18 @@ class History:
         return Pause(min(first.values(), default=0.0), first)
 
     def slowest_between(self, begin: int, end: int) -> float:
-        """The slowest acknowledgement of those under way between two times."""
+        """Return the highest latency, in seconds, of the records in flight between two times."""
         first = bisect_left(self._ended, begin)
         ended = zip(self._ended[first:], self._latency[first:], strict=True)
         return max((latency for at, latency in ended if at - latency <= end), default=0.0) / 1000
 
     def below(self, positions: Mapping[int, int]) -> int:
-        """How many acknowledged records lie below a group's positions: they are in its sink."""
+        """Count the acknowledged records below a group's committed offsets: its sink has them."""
         return sum(
             bisect_left(offsets, positions.get(partition, 0))
             for partition, offsets in list(self._offsets.items())
         )
 
     def ends(self) -> dict[int, int]:
-        """By partition, the position after the last acknowledged record."""
+        """Return the offset after the last acknowledged record, by partition."""
         return {partition: offsets[-1] + 1 for partition, offsets in self._offsets.items()}

@@ -46,7 +46,7 @@ def everywhere(cluster: Cluster, names: Iterable[str], command: str, seconds: fl
 
 
 def units(cluster: Cluster, host: str, names: Iterable[str]) -> dict[str, Unit]:
-    """How some services of a host are. Raises OSError where it cannot be asked."""
+    """Return the state of each named service. Raises OSError if the host cannot be asked."""
     names = list(names)
     asked = " ".join(map(shlex.quote, names))
     text = connect.run(
@@ -60,7 +60,7 @@ def units(cluster: Cluster, host: str, names: Iterable[str]) -> dict[str, Unit]:
 
 
 def unit(cluster: Cluster, host: str, name: str) -> Unit:
-    """How one service of a host is."""
+    """Return the state of one service of a host."""
     return units(cluster, host, [name])[name]
 
 
@@ -121,6 +121,6 @@ def stored_times(
 
 
 def archived(cluster: Cluster) -> bool:
-    """Whether no machine makes a class-data archive: that takes time from what is measured."""
+    """Whether no machine is making a JVM class-data archive, which would disturb a measurement."""
     look = "systemctl list-units --no-legend --state=activating,active '*-classes.service'"
     return not any(connect.each(cluster.nodes, lambda n: connect.run(cluster, n, look)).values())

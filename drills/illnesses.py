@@ -1,6 +1,7 @@
 """The ways in which a cluster can be ill, as states that a lab is brought into, and healed from.
 
-Each is a context manager: it makes the lab ill, yields whether a snapshot shows it, and heals.
+Each is a context manager: it makes the lab ill, yields a test of whether a snapshot shows that, and
+heals.
 """
 
 from __future__ import annotations
@@ -30,14 +31,14 @@ GUARDIAN = "standfast-guardian.service"
 
 
 def gone(seen: Snapshot, *brokers: int) -> bool:
-    """These brokers are neither registered nor in any set of in-sync replicas."""
+    """Whether these brokers are neither registered nor an in-sync replica of anything."""
     left = {n for t in seen.topics.topics.values() for p in t.partitions for n in p.isr}
     known = not seen.registry.complaint and not seen.topics.complaint
     return known and not left & set(brokers) and not seen.registry.brokers.keys() & set(brokers)
 
 
 def behind(seen: Snapshot, group: str) -> int:
-    """The records that a group has not read."""
+    """Return how many records a group has not read."""
     committed = seen.groups[group].committed if group in seen.groups else {}
     return sum(
         end - committed.get(topic, {}).get(partition, 0)
@@ -47,13 +48,13 @@ def behind(seen: Snapshot, group: str) -> int:
 
 
 def inactive(seen: Snapshot, host: str, unit: str) -> bool:
-    """A unit does not run."""
+    """Whether the snapshot shows the unit as not active."""
     shown = seen.machines[host].units.get(unit, {}) if host in seen.machines else {}
     return bool(shown) and shown.get("ActiveState") != "active"
 
 
 def waits(seen: Snapshot) -> bool:
-    """Records wait for the collector."""
+    """Whether records wait for the collector."""
     return behind(seen, "collector") > 0 and seen.groups["collector"].waiting is not None
 
 
@@ -90,7 +91,7 @@ def broker_unmentioned(it: Patient) -> Iterator[Shown]:
 
 
 def placed(seen: TopicsSeen, wanted: Mapping[str, list[list[int]]]) -> bool:
-    """Each partition has these replicas, all in sync."""
+    """Whether each partition has the `wanted` replicas, all in sync."""
     here = {n: [list(p.replicas) for p in t.partitions] for n, t in seen.topics.items()}
     synced = all(set(p.isr) == set(p.replicas) for t in seen.topics.values() for p in t.partitions)
     return here == wanted and synced
@@ -142,14 +143,14 @@ def one_left(it: Patient) -> Iterator[Shown]:
 
 @contextmanager
 def narrowed(it: Patient) -> Iterator[Shown]:
-    """As one left, and an operator gave it ZooKeeper's ensemble alone."""
+    """As one_left, and an operator narrowed ZooKeeper's ensemble to kafka3."""
     dead = [name for name in it.cluster.voters if name != "kafka3"]
     try:
         with outside():
             it.lab.kill(*dead)
 
         def begun() -> bool:
-            """Refused while the one that is left has not noticed yet that it is alone."""
+            """Run fab last-stand, which refuses until kafka3 has noticed that it is alone."""
             done = fab(it.cluster.path, "last-stand", "kafka3", "--off", ",".join(dead))
             if done.code:
                 raise NotYet(done.text)

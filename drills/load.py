@@ -68,14 +68,14 @@ class Load:
     def thin(self) -> None:
         """From the next start on, send the same records in one batch a second for each partition.
 
-        The brokers flush and copy each batch, and each collector commits it: the lab's usual five
-        take a third of two cores. A pause is then known to a second only.
+        The brokers flush and copy each batch, and each collector commits it: the usual five batches
+        a second take a third of two cores. A pause is then known to a second only.
         """
         path = self.folder / "producer.properties"
         path.write_text(re.sub(r"(?m)^linger\.ms=.*", "linger.ms=1000", path.read_text()))
 
     def start(self, resume: bool = False, seconds: float = LONG) -> None:
-        """Begin, or go on after a kill; returns when the first record is acknowledged."""
+        """Start the feed, or `resume` it. Returns at the first acknowledgement; raises Overdue."""
         before = len(self.history)
         with (self.folder / "feed.log").open("a") as log:
             self._process = subprocess.Popen(
@@ -85,7 +85,7 @@ class Load:
                 text=True,
                 # Ctrl-C is for the drill to handle: it stops the feed in its own time.
                 start_new_session=True,
-                preexec_fn=_end_with_parent,  # no load outlives what started it
+                preexec_fn=_end_with_parent,  # the feed must not outlive its parent
             )
         self._began = now()
         try:
@@ -154,8 +154,8 @@ class Load:
         return len(self.history)
 
     def look(self) -> int:
-        """As acknowledged, for whoever only looks on; from any thread."""
-        with suppress(Ended):  # the feed died: who waits for something is told so
+        """As `acknowledged`, but a dead feed raises nothing. Safe from any thread."""
+        with suppress(Ended):  # the feed died: the waits report that
             self.refresh()
         return len(self.history)
 

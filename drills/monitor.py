@@ -14,7 +14,7 @@ from standfast.page import history
 
 
 def address(cluster: Cluster, service: str = "prometheus") -> str:
-    """Where one of its services listens, as "address:port"."""
+    """Return where one of the monitor's services listens, as "address:port"."""
     monitor = next(iter(cluster.monitors.values()))
     return f"{monitor.address}:{monitor.ports[service]}"
 
@@ -27,7 +27,7 @@ def page(cluster: Cluster) -> str:
 
 
 def shows(cluster: Cluster, state: str) -> None:
-    """Wait until the live page says so. Raises Overdue."""
+    """Wait until the live page shows `state`. Raises Overdue."""
 
     def look() -> bool:
         if (said := re.findall("<title>(.+?) ·", page(cluster))) != [state]:
@@ -38,7 +38,7 @@ def shows(cluster: Cluster, state: str) -> None:
 
 
 def fired(cluster: Cluster, since: float) -> dict[str, float]:
-    """When a rule first fired for each cause since a time; all in Unix seconds. Raises OSError."""
+    """Return when a rule first fired for each cause `since`; Unix seconds. Raises OSError."""
     firing = f'ALERTS{{alertstate="firing"}}[{math.ceil(time.time() - since)}s]'
     found = history.ask(address(cluster), firing)
     firsts = sorted(((one["values"][0][0], one["metric"]["cause"]) for one in found), reverse=True)

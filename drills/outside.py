@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from lab.network import setns
 
-# This machine's own network. Imported before connect.begin() enters the lab's.
+# This machine's own network namespace: opened at import, before connect.begin() enters the lab's.
 _HOME = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
 
 

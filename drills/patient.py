@@ -32,7 +32,7 @@ class Patient:
     well: Snapshot
 
     def tool(self, host: str, command: str) -> str:
-        """One of Kafka's own tools on a host; "$KAFKA" are the brokers."""
+        """Run one of Kafka's tools on a host and return its output; "$KAFKA" names the brokers."""
         return connect.run(self.cluster, host, tool(command), seconds=90)
 
 
@@ -54,7 +54,7 @@ def dead(it: Patient, *names: str) -> Iterator[None]:
             it.lab.kill(*names)
         yield
     finally:
-        with outside():  # together: one alone may wait for the others before it has booted
+        with outside():  # all together: a host alone may wait for the others while it boots
             boot(it.lab, names, print, wait=False)
 
 
@@ -82,7 +82,7 @@ def reassign(it: Patient, wanted: Mapping[str, list[list[int]]]) -> None:
     plan = shlex.quote(json.dumps({"version": 1, "partitions": rows}))
     tool = 'kafka-reassign-partitions.sh --bootstrap-server "$KAFKA" --reassignment-json-file'
     begin = f"printf %s {plan} > /tmp/plan.json && {tool} /tmp/plan.json --execute"
-    # It refuses a broker that is not registered: one that was started a moment ago.
+    # The tool refuses a broker that started a moment ago and is not registered yet.
     wait_until(lambda: it.tool("kafka1", begin), 60, "the reassignment to begin", every=2)
     done = f"{tool} /tmp/plan.json --verify | grep -q 'still in progress'"
     it.tool("kafka1", f"for n in $(seq 20); do {done} || exit 0; sleep 1; done; exit 1")

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Planned:
-    """One fault that is to be: `unit` is a service's name as the inventory has it ("" for none).
+    """One planned fault. `unit` is a service's name as the inventory has it ("" for none).
 
-    `aim`: the first target is the host that is this just then (controller, coordinator, zookeeper
-    leader). `gap`: seconds between the targets' deaths, 0 for at once. `together`: what else is
-    done at the same moment.
+    `aim`: a role (controller, coordinator, zookeeper leader); its holder becomes the first target.
+    `gap`: seconds between the targets' deaths, 0 for at once. `together`: what else is done at the
+    same moment.
     """
 
     kind: str
@@ -30,7 +30,7 @@ class Planned:
 
 @dataclass(frozen=True)
 class Names:
-    """Who is there to be hit."""
+    """The names of the machines and services that a fault may hit."""
 
     hosts: tuple[str, ...]
     witnesses: tuple[str, ...] = ()
@@ -38,4 +38,4 @@ class Names:
     collectors: tuple[str, ...] = ()
     scripts: tuple[str, ...] = ()
     aides: tuple[str, ...] = ("probe", "alert", "guardian")
-    witnessed: tuple[str, ...] = ("probe", "alert")  # of the aides, those that a witness has
+    witnessed: tuple[str, ...] = ("probe", "alert")  # the aides that a witness runs too

@@ -1,6 +1,6 @@
 """Do the rules keep silent? A healthy stream on the lab, with deploys and rolls of all servers.
 
-Ends with 0 where no rule fired and every record is there. It wants a lab that no drill has harmed.
+Exits with 0 where no rule fired and every record is there. It needs a lab that no drill has harmed.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def main() -> int:
 
 
 def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[str]:
-    """Roll other heaps in and out again until the time is over. Returns what was wrong."""
+    """Deploy and roll other heap sizes in and out for `seconds`. Returns what was wrong."""
     tree = yaml.safe_load(cluster.path.read_text())
     tree["kafka"]["heap"], tree["zookeeper"]["heap"] = "400M", "100M"
     (changed := folder / "changed.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
@@ -58,7 +58,7 @@ def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[s
                     raise OSError(done.last_words if done.code else rolled.text)
                 print(f"{(time.time() - began) / 60:.0f} min: deployed and rolled", flush=True)
                 time.sleep(max(0, min(rest, began + seconds - time.time())))
-        monitor.shows(cluster, "full")  # it was watching
+        monitor.shows(cluster, "full")  # proves that the monitor was watching
         stream.stop()
         fired = monitor.fired(cluster, began).items()
         wrong = [f"{cause} fired after {at - began:.0f} s" for cause, at in fired]

@@ -37,7 +37,7 @@ class InSink:
 
     @property
     def stored(self) -> int:
-        """Acknowledged records that it holds, dead letters among them."""
+        """How many acknowledged records the sink holds, dead letters included."""
         return self.verdict.stored + self.verdict.dead
 
     @property
@@ -61,17 +61,17 @@ class Result:
 
     @property
     def missing(self) -> int:
-        """Acknowledged records that some sink does not hold."""
+        """How many acknowledged records the worst sink lacks."""
         return max((len(s.verdict.missing) for s in self.sinks.values()), default=0)
 
     @property
     def twice(self) -> int:
-        """Records that some sink holds twice."""
+        """How many records the worst sink holds twice."""
         return max((s.verdict.twice for s in self.sinks.values()), default=0)
 
     @property
     def stored(self) -> int:
-        """Acknowledged records that every sink holds, dead letters among them."""
+        """How many acknowledged records the worst sink holds, dead letters included."""
         return min((s.stored for s in self.sinks.values()), default=0)
 
     @property

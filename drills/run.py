@@ -41,7 +41,7 @@ class Run:
     cluster: Cluster
     seed: int
     rate: float
-    command: str = ""  # what does the same again
+    command: str = ""  # the command line that repeats this run
     topic: str = "trades"
     console: Console = field(default_factory=Console)
 
@@ -62,7 +62,7 @@ class Run:
         self.struck = 0
 
     def go(self, plan: list[Batch], seconds: float | None = None) -> int:
-        """All of it; returns the exit code: 0 good, 1 not, 3 good but slow, 130 interrupted."""
+        """Do the faults, heal, judge. Returns 0 good, 1 not, 3 good but slow, 130 interrupted."""
         self._say(f"evidence: {self.folder}")
         interrupted = False
         self.planned = plan
@@ -104,7 +104,7 @@ class Run:
                 return
             self._ready(batch)
             if len(batch) == 1:
-                # In this thread: a feed that a fault starts again ends with the thread it is of.
+                # Stay in this thread: a feed that a fault restarts ends with its parent thread.
                 self._one(batch[0])
                 continue
             with ThreadPoolExecutor(len(batch)) as pool:
@@ -119,7 +119,7 @@ class Run:
             self._problem(f"{planned}: {type(error).__name__}: {error}")
 
     def _ready(self, batch: Batch) -> None:
-        """Whole before the next fault: what does not heal by itself is healed, and noted."""
+        """Wait until all is well for the next fault. Heal and note what does not heal itself."""
         heavy = any(not faults.KINDS[planned.kind].light for planned in batch)
         for attempt in (1, 2, 3):
             try:
@@ -145,7 +145,7 @@ class Run:
                 self._problem(f"the last resort: {error}")
 
     def _end(self, recorder: Recorder | None) -> bool:
-        """Heal, collect, judge, report. Each part is tried, whatever became of the one before."""
+        """Heal, collect, judge and report, each even if another failed. Returns whether good."""
         self._say("healing: every host on, every replica in sync, every sink caught up")
         self._tried("healing", self._heal_all)
         if not self._tried("the feed's end", self.stream.stop):
@@ -192,7 +192,7 @@ class Run:
                 self._problem(f"healing: {error}")
 
     def _stored(self) -> None:
-        """How long each sink stood still at each fault: asked once, when every host lives."""
+        """Note how long each sink stood still at each fault. Asks once, when every host lives."""
         plain = [Fault(e.kind, e.at, e.until) for e in self.it.entries]
         for entry, fault in zip(self.it.entries, self.stream.with_stored(*plain), strict=True):
             entry.stored = {name: round(p.worst, 3) for name, p in fault.stored.items()}
@@ -202,7 +202,7 @@ class Run:
         readback.write(self.cluster, self.topic, self.stream.feed, self.folder)
 
     def _small_segments(self, small: bool) -> None:
-        """Let the topic have closed segments soon, and as it was afterwards. Raises Declined."""
+        """Set small segments, so that some close soon, or undo that. Raises Declined."""
         alter_topic(self.cluster, self.topic, {"segment.bytes": str(SEGMENT) if small else None})
 
     def _recorder(self) -> Recorder | None:

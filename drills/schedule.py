@@ -22,7 +22,7 @@ Batch = tuple[Planned, ...]
 
 
 def schedule(seed: int, names: Names, faults: int = 200, only: Sequence[str] = ()) -> list[Batch]:
-    """About `faults` faults in the order in which they strike; those of a batch do so together.
+    """Return about `faults` faults as batches, in order. A batch's faults strike together.
 
     Each kind has its share, and goes through all that it may hit before it hits anything again.
     The same seed gives the same plan. `only`: of these kinds alone (ValueError for unknown ones).
@@ -56,7 +56,7 @@ def flat(batches: Sequence[Batch]) -> list[Planned]:
 
 
 def _shares(dice: random.Random, shares: dict[str, float], faults: int) -> list[str]:
-    """The kinds, each as often as its share says, so that they are `faults` at least."""
+    """Return the kinds, shuffled, each as often as its share says; `faults` in all, at least."""
     names = Names(("1", "2", "3"), ("4",), ("5",), ("6",), ("7",))
     size = {
         kind: sum(counted(Planned(kind, t, u, a, g)) for t, u, a, g in places(kind, names))
@@ -93,8 +93,8 @@ def _deck(dice: random.Random, kind: str, names: Names) -> Iterator[Planned]:
 
 
 def _together(light: list[Planned]) -> list[Batch]:
-    """Light faults, some alone, the others together where they hit other hosts and other services,
-    the long ones with the long ones.
+    """Put light faults into batches. SINGLE says how many strike alone. The rest share a batch if
+    they hit different hosts and services, long ones with long ones.
     """
     batches: list[Batch] = []
     left = []
@@ -121,7 +121,7 @@ def _together(light: list[Planned]) -> list[Batch]:
 
 
 def _named(batch: list[Planned]) -> list[Planned]:
-    """Each knows what strikes at the same moment."""
+    """Return the batch with each fault's `together` naming the others."""
     return [
         replace(planned, together=", ".join(str(other) for other in batch if other is not planned))
         for planned in batch

@@ -27,7 +27,7 @@ class Screen:
     """Events go above and stay; below them the live view, where there is a terminal."""
 
     def __init__(self, console: Console | None = None) -> None:
-        # Where nobody looks there is no width to keep to: a log's line is not broken.
+        # Without a terminal there is no width to keep to: do not wrap a log's lines.
         self.console = console or Console(
             highlight=False, width=None if sys.stdout.isatty() else WIDE
         )
@@ -56,7 +56,7 @@ class Screen:
 
     @contextmanager
     def doing(self, what: str) -> Iterator[Callable[[str], None]]:
-        """A step and how long it took; what it yields is called with what it is at."""
+        """Show a step and how long it took. Yields a function that shows the step's progress."""
         began = time.monotonic()
         if not self.live:
             self.say(f"{what} …")

@@ -53,7 +53,7 @@ class Brokers:
         return _count(health.partitions(self.topics, lambda _, p: self.ids[host] in p.behind))
 
     def lacks(self, but: str = "") -> list[str]:
-        """Why not every broker is there with all its replicas in sync; `but` does not count."""
+        """Return the missing brokers and lagging replicas as sentences, leaving out host `but`."""
         missing = [f"no broker on {host}" for host in self.ids if host not in (*self.alive, but)]
         return missing + [str(f) for f in health.whole(self.topics, [self.ids[but]] if but else [])]
 
@@ -77,7 +77,7 @@ class Seen:
         self._groups: dict[str, Consumer] = {}
 
     def brokers(self) -> Brokers:
-        """Who lives, who leads, who lags behind."""
+        """Return the live brokers, the controller, and each partition's leader and replicas."""
         from confluent_kafka import KafkaException
 
         try:
@@ -125,7 +125,7 @@ class Seen:
         return held
 
     def positions(self, group: str, topic: str) -> dict[int, int]:
-        """By partition, what `group` has committed: all below it is in its sink."""
+        """Return `group`'s committed offsets by partition: all below them is in its sink."""
         from confluent_kafka import KafkaException, TopicPartition
 
         if group not in self._groups:

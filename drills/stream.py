@@ -1,8 +1,9 @@
 """A load with its ledger, and what became of it.
 
 with Stream(cluster, folder) as stream:
+    stream.start()
     with stream.fault("kill -9 of kafka on kafka1"):
-        hosts.signal("kafka1", "kafka.service")
+        hosts.signal(cluster, "kafka1", "kafka.service")
         stream.healthy()
     stream.stop()
     assert stream.result().good
@@ -52,11 +53,11 @@ class Stream(Load):
 
     @contextmanager
     def fault(self, name: str, at: int | None = None, since: bool = False) -> Iterator[None]:
-        """What is done inside is a fault of this name, until all is well again: that is inside too.
+        """Record the block as the fault `name`, the wait for recovery included.
 
-        It is noted when it ends, however it ends, with the pause of the acknowledgements: around
-        `at` (Unix ms, when it struck; default: now), or where nothing had been acknowledged for
-        long, `since` then.
+        The fault is noted however the block ends, with the pause in acknowledgements around `at`
+        (Unix ms, when it struck; default: now). With `since` the pause counts from `at`: for a
+        stream that stood still long before.
         """
         at = at or now()
         try:
@@ -82,8 +83,8 @@ class Stream(Load):
         wait_until(all_partitions, seconds, "an acknowledgement in every partition")
 
     def healthy(self, seconds: float = LONG) -> None:
-        """Wait until every replica is in sync, every preferred one leads, records flow everywhere
-        and the sinks keep up.
+        """Wait until every replica is in sync, every preferred leader leads, every partition
+        acknowledges and the sinks have caught up.
         """
         deadline = time.monotonic() + seconds
         self.whole(seconds, elect=True)
@@ -118,8 +119,8 @@ class Stream(Load):
         wait_until(look, seconds, what, every=0.5)
 
     def calm(self, seconds: float = 30) -> None:
-        """Wait until, for a while, no acknowledgement took long: what befell it before is over, as
-        far as this machine ever is calm: after `seconds` it goes on as it is.
+        """Wait until no acknowledgement took over CALM seconds for CALM_MS, so that earlier faults
+        are over. Gives up silently after `seconds`: this machine may never be that calm.
         """
         begin = now()
 
@@ -144,7 +145,7 @@ class Stream(Load):
         wait_until(over, seconds, "the last stand to be over", every=1)
 
     def stored(self, collector: str) -> int:
-        """How many acknowledged records are in a collector's sink: at least so many."""
+        """Return how many acknowledged records a collector's sink holds, at least."""
         positions = wait_until(
             lambda: self.seen.positions(collector, self.topic), 15, f"the positions of {collector}"
         )
@@ -170,7 +171,7 @@ class Stream(Load):
     # --- what became of it ---
 
     def result(self, seconds: float = 60, config: str = COLLECTOR) -> Result:
-        """Ask every host what its sinks hold, and hold it against the ledger.
+        """Ask every host what its sinks hold, and return the comparison with the ledger.
 
         Waits at most `seconds` until everything acknowledged is there; after that, what is not
         there is missing. `config` is where each collector's configuration lies, {} its name.
@@ -211,7 +212,7 @@ class Stream(Load):
         return sinks, unasked
 
     def with_stored(self, *faults: Fault, config: str = COLLECTOR) -> list[Fault]:
-        """Faults, each with how long every sink stood still meanwhile: the hosts are asked."""
+        """Return the faults, each with how long every sink stood still. Asks the hosts."""
         if not faults:
             return []
         times: dict[str, dict[int, list[int]]] = {}

@@ -9,8 +9,8 @@ from typing import TypeVar
 from standfast.supervision import turns
 
 T = TypeVar("T")
-# Seconds for what comes by itself: it took a tenth of it on a quiet machine, and where all is well
-# a deadline costs nothing.
+# Seconds to wait for what comes by itself. A quiet machine needs a tenth of that, and a long
+# deadline costs nothing while all is well.
 LONG = 240.0
 
 
@@ -28,11 +28,11 @@ class Ended(Overdue):
 
 
 class NotYet(Exception):
-    """Raised by what is looked at, with what it saw, while that is not what is waited for."""
+    """Raised by a `look` function, with what it saw, while the wait must go on."""
 
 
 def wait_until(look: Callable[[], T], seconds: float, what: str, every: float = 0.2) -> T:
-    """The first true thing that `look` returns.
+    """Call `look` every `every` seconds, and return its first true result.
 
     Raises Overdue with `what` (what was waited for) after `seconds`. An OSError or a NotYet that
     `look` raises means "not yet", and the last one is in the sentence.

@@ -16,7 +16,7 @@ EVERY = 1.0  # seconds between two looks
 
 @dataclass(frozen=True)
 class Sight:
-    """What was seen last. What did not answer is as it was before."""
+    """What was seen last. A group that did not answer keeps its earlier positions."""
 
     machines: Mapping[str, str] = field(default_factory=dict)  # running, off …
     brokers: Brokers = field(default_factory=Brokers)

@@ -1,4 +1,4 @@
-"""Every kind of fault by name: what does it, and what it may hit."""
+"""Every kind of fault by name: the function that does it, and what it may hit."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from drills.faults import cuts, damage, disks, machines, memory, mistakes, proce
 from drills.ground import Ground
 from drills.plan import Names, Planned
 
-Place = tuple[tuple[str, ...], str, str, float]  # targets, unit, aim, gap
+Place = tuple[tuple[str, ...], str, str, float]  # target machines, unit, aim, gap in seconds
 AIMS = ("controller", "coordinator", "zookeeper leader")
 
 
@@ -51,7 +51,7 @@ def _units(*services: str) -> Callable[[Names], list[Place]]:
 def _hosts(
     choose: Callable[[tuple[str, ...]], Iterable[tuple[str, ...]]], gap: float = 0.0
 ) -> Callable[[Names], list[Place]]:
-    """All that `choose` makes of the hosts."""
+    """Return a `where` function: a place for each tuple of hosts that `choose` yields."""
     return lambda names: [(targets, "", "", gap) for targets in choose(names.hosts)]
 
 
@@ -64,20 +64,20 @@ _all_together = _hosts(lambda hosts: [hosts])
 
 
 def _one(names: Names) -> list[Place]:
-    """Each host, and each aim."""
+    """Return a place for each host, and one for each of AIMS."""
     aimed = zip(names.hosts, AIMS, strict=False)
     return _each_host(names) + [((host,), "", aim, 0.0) for host, aim in aimed]
 
 
 def _in_turn(names: Names) -> list[Place]:
-    """Every order of two, some seconds apart, by name and by aim."""
+    """Return each ordered pair of hosts, 6 s apart, and such a pair for each aim."""
     pairs = list(permutations(names.hosts, 2))
     found: list[Place] = [(pair, "", "", 6.0) for pair in pairs]
     return found + [(pair, "", aim, 6.0) for pair, aim in zip(pairs, AIMS, strict=False)]
 
 
 def _two_at_once(names: Names) -> list[Place]:
-    """Every two at once, every order of two in a moment, and each aim."""
+    """Return each pair at once, each ordered pair 1 s apart, and a pair for each aim."""
     both = list(combinations(names.hosts, 2))
     found: list[Place] = [(pair, "", "", 0.0) for pair in both]
     found += [(pair, "", "", 1.0) for pair in permutations(names.hosts, 2)]
@@ -85,7 +85,7 @@ def _two_at_once(names: Names) -> list[Place]:
 
 
 def _all_at_once(names: Names) -> list[Place]:
-    """All three, at once and in every order a moment apart."""
+    """Return all hosts at once (six times, for an even draw), and in each order 1 s apart."""
     return [(names.hosts, "", "", 0.0)] * 6 + [
         (order, "", "", 1.0) for order in permutations(names.hosts)
     ]
@@ -107,7 +107,7 @@ def _database(names: Names) -> list[Place]:
     return [((name,), "", "", 0.0) for name in names.databases[:1]]
 
 
-# --- the kinds: what does it, where, how many of 200, seconds ---
+# --- the kinds: the function, where it strikes, how many of 200, seconds ---
 
 KILL, STOP, LOOP = processes.kill, processes.hang, processes.loop
 KINDS: dict[str, Kind] = {
@@ -176,7 +176,7 @@ NOT_HERE = {
 
 
 def places(kind: str, names: Names) -> list[Place]:
-    """Where a kind of fault may strike: the matrix' row."""
+    """Return the places where a kind of fault may strike: its row of the matrix."""
     return KINDS[kind].where(names)
 
 
@@ -195,5 +195,5 @@ def strike(it: Ground, planned: Planned) -> None:
 
 
 def counted(planned: Planned) -> int:
-    """How many faults a planned one is: the deaths of machines in turn are one each."""
+    """Return how many faults `planned` counts as: one, or one a machine if they die in turn."""
     return len(planned.targets) if planned.gap >= machines.SOON else 1

@@ -24,7 +24,7 @@ def rules(into: Sequence[str], out: Sequence[str]) -> str:
 
 
 def between(addresses: Sequence[str], both: bool = True, odds: int = 100) -> str:
-    """The script that loses `odds` of 100 packets from these addresses, and to them. Pure."""
+    """Return the script that drops `odds` % of packets from `addresses`; `both`: and to them."""
     chance = f"numgen random mod 100 < {odds} " if odds < 100 else ""
     into = [f"ip saddr {address} {chance}drop" for address in addresses]
     out = [f"ip daddr {address} {chance}drop" for address in addresses] if both else []
@@ -34,8 +34,8 @@ def between(addresses: Sequence[str], both: bool = True, odds: int = 100) -> str
 def pair(it: Ground, planned: Planned) -> None:
     """Two hosts do not hear each other; everybody else hears both.
 
-    Where one of them is the controller, the other cannot tell it that its followers are gone, and
-    what it leads waits until the cut is over: so it is in every Kafka.
+    If one is the controller, the other cannot report its lost followers, and the partitions that it
+    leads wait until the cut is over. Every Kafka behaves so.
     """
     first, second = planned.targets
     script = between([it.cluster.machines[second].address])
@@ -43,14 +43,14 @@ def pair(it: Ground, planned: Planned) -> None:
 
 
 def one_way(it: Ground, planned: Planned) -> None:
-    """The first host does not hear the second, which hears it. What waits, waits as in a pair."""
+    """The first host does not hear the second; the second hears it. Writes wait as in `pair`."""
     first, second = planned.targets
     script = between([it.cluster.machines[second].address], both=False)
     _cut(it, planned, first, script, flows=False)
 
 
 def alone(it: Ground, planned: Planned) -> None:
-    """One host hears no other machine, and none hears it. Clients do."""
+    """One host is cut off from all other voters' machines. Clients still reach it."""
     (host,) = planned.targets
     others = [m.address for n, m in it.cluster.voters.items() if n != host]
     _cut(it, planned, host, between(others))
@@ -63,7 +63,7 @@ def witnesses(it: Ground, planned: Planned) -> None:
 
 
 def clients(it: Ground, planned: Planned) -> None:
-    """Clients elsewhere do not reach a broker that all the cluster finds well."""
+    """Outside clients cannot reach a broker that the rest of the cluster finds well."""
     (host,) = planned.targets
     client, port = it.lab.plan.controller, it.cluster.ports.kafka
     script = rules(

@@ -1,7 +1,7 @@
-"""Copies that are damaged: a bit turned over in a file, a sector that cannot be read, files gone.
+"""Copies that are damaged: a flipped bit, a sector that cannot be read, files gone.
 
-The start gate must find the damage and mend it by itself. It reads closed segments only where it
-is asked to, so these faults ask, as an operator does after an alarm.
+The start gate must find the damage and mend it by itself. The gate reads closed segments only on
+request, so these faults request it, as an operator does after an alarm.
 
 A damage comes alone, or with a power cut on all three hosts. Then the damaged host boots first; or
 every host has a damage of its own, and none can wait for the others.
@@ -20,9 +20,8 @@ from drills.plan import Planned
 from drills.wait import NotYet, now, wait_until
 from lab import badsector
 
-# Chooses the largest file of a kind, of a topic or of one partition of it, and a byte of it.
-# It prints both, and turns a bit over there, unless it is told to "see" only. A file's preallocated
-# end of zeros is left alone.
+# Chooses the largest file of a kind, in a topic or in one partition, and a byte of it. Prints both,
+# and flips a bit there unless told to "see" only. A file's preallocated end of zeros is left alone.
 FLIP = (
     f"""
 data, snapshots, transactions = "{DATA}", "{SNAPSHOTS}", "{TRANSACTIONS}"
@@ -80,7 +79,7 @@ ALONE = 10.0  # seconds for which the damaged host is the only one that is on
 
 
 def damaged(it: Ground, planned: Planned) -> None:
-    """The process dies, its files are damaged, it is started: by itself all is whole again."""
+    """Kill a server, damage its files, start it, and wait until it has mended itself."""
     (host,) = planned.targets
     service, what = {**KINDS, **SECTORS}[planned.kind]
     with it.fault(planned.kind, "data", planned.targets, service) as entry:
@@ -103,7 +102,7 @@ def damaged(it: Ground, planned: Planned) -> None:
 
 
 def with_power(it: Ground, planned: Planned) -> None:
-    """The power goes on all three, one of them is damaged, and that one is back first."""
+    """Damage one host's files, cut the power of all three, and boot the damaged host first."""
     host, *others = planned.targets
     service, what = KINDS[planned.kind.removesuffix(POWER)]
     try:
@@ -113,7 +112,7 @@ def with_power(it: Ground, planned: Planned) -> None:
             entry.at = now()
             it.cut(*planned.targets)
             it.boot([host], entry, wait=False)
-            # What it does alone for a while must not be what the others have to follow.
+            # Whatever the damaged host does alone, the others must not have to follow it.
             time.sleep(ALONE)
             it.boot(others, entry)
             it.flows()
@@ -123,8 +122,8 @@ def with_power(it: Ground, planned: Planned) -> None:
 
 
 def everywhere(it: Ground, planned: Planned) -> None:
-    """The power goes on all three, and each comes back with a damaged copy of another partition:
-    none can wait for the others, and of each partition two hosts have a good copy.
+    """Damage another partition on each host, then cut the power of all three. No host can wait for
+    the others, and each partition has two good copies.
     """
     try:
         with it.fault(planned.kind, "data", planned.targets, "kafka") as entry:
@@ -171,7 +170,7 @@ def _damage(it: Ground, host: str, service: str, what: str, entry: Entry) -> Non
 def _choose(
     it: Ground, host: str, what: str, number: int | str = "[0-9]*", flip: str = "flip"
 ) -> str:
-    """A file and a byte of it, where a bit was turned over, unless `flip` is "see"."""
+    """Flip a bit in a file, unless `flip` is "see". Returns "PATH at byte N"."""
     of = shlex.join([what, it.stream.topic, str(number), flip])
     return it.run(host, f"python3 -c {shlex.quote(FLIP)} {of}").strip()
 
@@ -179,7 +178,7 @@ def _choose(
 def last_resort(it: Ground) -> list[str]:
     """Take away by hand what no gate mended, so that the run can go on. Returns what was done.
 
-    A run in which this did anything is not good.
+    A run that needed this is not good.
     """
     done = []
     for host in it.cluster.hosts:

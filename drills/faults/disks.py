@@ -42,8 +42,8 @@ def full(it: Ground, planned: Planned) -> None:
 
 
 def full_everywhere(it: Ground, planned: Planned) -> None:
-    """The disks of all hosts fill. An alarm says so in time for the feed to be told to stop; then
-    there is no room left at all, until a ballast is freed, and the feed goes on.
+    """The disks of all hosts fill. An alarm comes in time to stop the feed. Then the disks are full
+    until the ballast is removed, and the feed resumes.
     """
     targets = planned.targets
     with it.fault(planned.kind, "disk", targets) as entry:

@@ -16,12 +16,12 @@ from drills.plan import Planned
 from drills.wait import now
 from lab.machine import LabError
 
-SOON = 5.0  # seconds: deaths that are less apart are one fault
+SOON = 5.0  # seconds: deaths closer together than this are one fault
 End = Callable[..., None]
 
 
 def silent_death(it: Ground, planned: Planned) -> None:
-    """One machine, or two or three after one another, or at once: the cable, then everything."""
+    """Kill one to three machines, in turn or at once: first the cable, then every process."""
     _deaths(it, planned, "silent death", it.kill)
 
 
@@ -31,7 +31,7 @@ def power_cut(it: Ground, planned: Planned) -> None:
 
 
 def power_off(it: Ground, planned: Planned) -> None:
-    """Switched off in order: every service is stopped first."""
+    """Shut the machines down cleanly, every service first; then boot them."""
     targets = targets_of(it, planned)
     if len(targets) == len(it.cluster.hosts):
         try:
@@ -49,7 +49,7 @@ def power_off(it: Ground, planned: Planned) -> None:
 
 
 def reboot(it: Ground, planned: Planned) -> None:
-    """Switched off in order and on again."""
+    """Shut each machine down cleanly, and boot it again."""
     targets = targets_of(it, planned)
     with it.fault("reboot", _rung(targets), targets) as entry:
         entry.aimed = it.aimed(targets)
@@ -95,7 +95,7 @@ def _deaths(it: Ground, planned: Planned, kind: str, end: End) -> None:
 
 
 def _at_once(it: Ground, kind: str, targets: list[str], end: End, gap: float) -> None:
-    """All of them before anything can have healed."""
+    """Kill all targets `gap` seconds apart, before anything can heal: one fault."""
 
     def strike() -> None:
         if not gap:
@@ -121,7 +121,7 @@ def _at_once(it: Ground, kind: str, targets: list[str], end: End, gap: float) ->
 
 
 def _in_turn(it: Ground, kind: str, targets: list[str], end: End, gap: float) -> None:
-    """One after the other: each is a fault of its own, with a rung of its own."""
+    """Kill the targets one after the other: each death is a fault with its own rung."""
     for number, name in enumerate(targets, 1):
         if number == len(it.cluster.hosts):
             _lights_out(it, kind, [name], partial(end, name))
@@ -135,16 +135,16 @@ def _in_turn(it: Ground, kind: str, targets: list[str], end: End, gap: float) ->
                 entry.say(f"after {', '.join(targets[: number - 1])}")
             it.flows()
             entry.until = now()
-            it.stream.caught_up()  # the consumers' takeover is not to meet the next death
+            it.stream.caught_up()  # let the consumers take over before the next death
             following = time.monotonic() + gap
-        if number < len(targets):  # the fault: so long nothing else happens
+        if number < len(targets):  # wait out the gap before the next death
             time.sleep(max(0.0, following - time.monotonic()))
 
 
 def _lights_out(
     it: Ground, kind: str, targets: list[str], strike: Callable[[], object], note: str = ""
 ) -> None:
-    """The end of the last machine: everything is switched on at once, and the pause is noted."""
+    """Kill the last live machines by `strike`, boot all hosts at once, and note the pause."""
     everything = list(it.cluster.hosts)
     with it.fault(kind, "all machines", targets) as entry:
         entry.note = note
@@ -192,7 +192,7 @@ def _rung(targets: list[str]) -> str:
 
 
 def targets_of(it: Ground, planned: Planned) -> list[str]:
-    """The machines by name: an aim stands for the host that is it just now.
+    """Return the target machines. An aim stands for the host that has that role just now.
 
     That host takes the place of the first target. Where it is a target already, it moves to the
     front.

@@ -30,7 +30,7 @@ def exhaust(it: Ground, planned: Planned) -> None:
             # Lifted at once: the limit counts only new memory, and one kill frees little of that.
             wait_until(lambda: memory.kills(it.lab, host), 30, what, every=0.05)
             memory.unlimited(it.lab, host)
-            time.sleep(0.5)  # what became of the processes shows
+            time.sleep(0.5)  # let systemd notice which processes died
             after = it.run(host, "systemctl show -p MainPID --value kafka")
             entry.say("the kernel killed " + ("the broker" if after != before else "others"))
         finally:

@@ -30,7 +30,7 @@ CHECKPOINT = f"{DATA}/replication-offset-checkpoint"
 
 def poison(it: Ground, planned: Planned) -> None:
     """A program in another language gives a header a name that is no UTF-8. Each collector makes a
-    dead letter of that record, and all others flow.
+    dead letter of that record, and all other records flow.
     """
     with it.fault(planned.kind, "record", planned.targets) as entry:
         entry.at = began = now()
@@ -54,8 +54,8 @@ def poison(it: Ground, planned: Planned) -> None:
 
 
 def column(it: Ground, planned: Planned) -> None:
-    """An administrator gives the sink's table a column that must have a value, and takes it back:
-    the collectors wait meanwhile, and bury nothing but what they tried it with.
+    """An administrator adds a NOT NULL column to the sink's table, and drops it again. The
+    collectors must wait meanwhile, and make at most FEW dead letters.
     """
     (host,) = planned.targets
     names = _stored_at(it, host)
@@ -121,7 +121,7 @@ def letters(cluster: Cluster, topic: str, since: int) -> list[bytes | None]:
 
 
 def _led_by(it: Ground, host: str) -> int:
-    """A partition of the stream's topic that a host leads; the first where it leads none."""
+    """Return a partition of the stream's topic that `host` leads; 0 if it leads none."""
     found = (
         connect.admin(it.cluster).list_topics(it.stream.topic, timeout=10).topics[it.stream.topic]
     )
@@ -148,15 +148,15 @@ def _waits(it: Ground, name: str, since: int) -> bool:
 def _sql(it: Ground, host: str, command: str) -> None:
     name = it.stream.collectors[_stored_at(it, host)[0]].sink
     database = getattr(it.cluster.sinks[name], "database")  # noqa: B009
-    # It waits for a moment in which nobody writes, and who writes next waits behind it.
+    # ALTER TABLE waits until nobody writes, and the next writer waits behind it.
     script = f"SET lock_timeout = '20s'; {command}"
     psql = f"psql -qX -v ON_ERROR_STOP=1 -d {database} -c {shlex.quote(script)}"
     it.run(host, f"cd /; runuser -u postgres -- {psql}", 40)
 
 
 def send_poison(cluster: Cluster, topic: str, partition: int, key: bytes) -> None:
-    """One record with NAME for a header. Python's binding takes text alone for a name: the same
-    library is asked directly.
+    """Send one record with a header named NAME. Python's binding takes only text for a name, so
+    librdkafka is called directly. Raises OSError.
     """
     from confluent_kafka import cimpl
 

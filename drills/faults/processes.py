@@ -11,13 +11,13 @@ from drills.wait import wait_until
 
 HANGS = 90.0  # seconds in which a hung process is found out and started again
 LOOP = 18.0  # seconds for which a program does not start
-# Longer than what a group may be kept from its partitions, or nothing is proven.
+# JOINS must exceed the time a group may be kept from its partitions, or it proves nothing.
 JOINS = 30.0  # seconds for which a collector joins its group and dies
 DIES = 2  # seconds after its start: it has joined, and stored nothing or little
 
 
 def kill(it: Ground, planned: Planned) -> None:
-    """kill -9. Well again: it runs in another process, and what it serves is whole."""
+    """kill -9 a service. Wait until it runs in a new process, and what it serves is whole."""
     (host,) = planned.targets
     with it.fault("kill -9", "process", planned.targets, planned.unit) as entry:
         unit, before = _begin(it, entry, planned)
@@ -27,7 +27,7 @@ def kill(it: Ground, planned: Planned) -> None:
 
 
 def hang(it: Ground, planned: Planned) -> None:
-    """SIGSTOP, until something notices, ends it and starts it again."""
+    """SIGSTOP a service, and wait until its supervision has ended and restarted it."""
     (host,) = planned.targets
     with it.fault("SIGSTOP", "process", planned.targets, planned.unit) as entry:
         unit, before = _begin(it, entry, planned)
@@ -61,7 +61,7 @@ def loop(it: Ground, planned: Planned) -> None:
 
 def broken(unit: str, folder: str, joins: bool) -> str:
     """The script that breaks a unit's program: `joins` lets it run for a moment each time. Pure."""
-    # In a unit's file $$ is one $: the shell's own number, which the program takes over.
+    # In a unit file $$ is one $. The shell's $$ is its pid, which the program keeps by exec.
     dies = rf'/bin/sh -c "(sleep {DIES}; kill -9 \$\$\$\$) & exec $program"'
     program = dies if joins else "/bin/false"
     return (

@@ -17,9 +17,9 @@ from drills.judge.history import History, load
 from standfast.ranges import Ranges
 
 MARGIN = 1000  # ms by which looks, the ledger's clock and an answer on its way may be apart
-GRACE = 10_000  # ms in which one of two leaders must have noticed that it is none
+GRACE = 10_000  # ms in which the stale one of two leaders must have stepped down
 MOST = 10  # sentences of one rule
-HOLE = 10_000  # ms without a look, after which the recorder cannot be said to have looked on
+HOLE = 10_000  # ms without a look that count as a hole in the recording
 
 
 class Verdict(dict[str, Any]):
@@ -54,7 +54,7 @@ def judge(folder: Path) -> Verdict:
 
 
 def lost(history: History) -> list[str]:
-    """Records that were acknowledged, and that the log does not have."""
+    """Report records that were acknowledged, and that the log does not have."""
     most = max((max(of.sequences, default=0) for of in history.acknowledged.values()), default=0)
     there = bytearray(most + 1)
     for read in history.log.values():
@@ -72,7 +72,7 @@ def lost(history: History) -> list[str]:
 
 
 def unseen(history: History) -> list[str]:
-    """Records of the log that a sink lacks after healing, acknowledged or not."""
+    """Report records of the log that a sink lacks after healing, acknowledged or not."""
     found = [f"{host} was not asked: {why}" for host, why in _of(history, "unasked").items()]
     told = Ranges.of(s for of in history.acknowledged.values() for s in of.sequences)
     untold = Ranges.of(s for read in history.log.values() for s in read.sequences) - told
@@ -86,7 +86,7 @@ def unseen(history: History) -> list[str]:
 
 
 def twice(history: History) -> list[str]:
-    """Records that a sink holds more than once, or under one key with two contents."""
+    """Report records that a sink holds twice, or under one key with two contents."""
     return [
         f"{name}: {sink[what]} {words}"
         for name, sink in _of(history, "sinks").items()
@@ -96,7 +96,7 @@ def twice(history: History) -> list[str]:
 
 
 def reordered(history: History) -> list[str]:
-    """Records of one key that lie in the log in another order than they were sent in."""
+    """Report records of one key that the log has in another order than they were sent in."""
     found = []
     for number, read in sorted(history.log.items()):
         newest: dict[int, int] = {}
@@ -113,7 +113,7 @@ def reordered(history: History) -> list[str]:
 
 
 def divergent(history: History) -> list[str]:
-    """One offset acknowledged for two records, or a record that lies elsewhere than told."""
+    """Report an offset acknowledged for two records, or a record not at its acknowledged offset."""
     found = []
     anywhere = {s for read in history.log.values() for s in read.sequences}
     for number, of in sorted(history.acknowledged.items()):
@@ -139,24 +139,24 @@ def divergent(history: History) -> list[str]:
 
 
 def copies_differ(history: History) -> list[str]:
-    """The replicas' logs, after healing."""
+    """Report where the replicas' logs differ, after healing."""
     return list(history.copies.get("differences", ()))
 
 
 def trees_differ(history: History) -> list[str]:
-    """The voters' trees, after healing."""
+    """Report where the voters' trees differ, after healing."""
     return list(history.copies.get("tree_differences", ()))
 
 
 def two_quorums(history: History) -> list[str]:
-    """A leader that still commits while a newer epoch is led, or two for longer than GRACE.
+    """Report a leader that commits while a newer epoch is led, or two leaders beyond GRACE.
 
-    Two that call themselves leader for a moment are no two quorums: one that is cut off notices
+    Two voters may claim to lead for a moment without two quorums: the one that is cut off notices
     that within its syncLimit, and commits nothing meanwhile.
     """
     found = []
     newest = -1  # the newest epoch that was seen to lead
-    last: dict[int, int] = {}  # of an older one, its last transaction when it was first seen since
+    last: dict[int, int] = {}  # by older epoch: its counter when first seen outdated
     together: dict[tuple[str, ...], int] = {}  # since when the same two lead
     for look in history.observed:
         leaders = {
@@ -177,7 +177,7 @@ def two_quorums(history: History) -> list[str]:
 
 
 def below_min_isr(history: History) -> list[str]:
-    """An acknowledgement while fewer were in sync than the min ISR that was in force."""
+    """Report acknowledgements while fewer replicas were in sync than the min ISR in force."""
     found = []
     for number, of in sorted(history.acknowledged.items()):
         for begin, end, size, least in short_times(history.observed, history.topic, number):
@@ -192,8 +192,8 @@ def below_min_isr(history: History) -> list[str]:
 def short_times(
     observed: Iterable[Mapping[str, Any]], topic: str, number: int
 ) -> list[tuple[int, int, int, int]]:
-    """When a partition was known to be short of in-sync replicas: (from, to, how many, how many it
-    wanted), Unix ms. Only what did not change between looks is known.
+    """Return the times when a partition was known to lack in-sync replicas, as (from, to, in sync,
+    wanted); times in Unix ms. Only a state that lasted from one look to the next is known.
     """
     found: list[tuple[int, int, int, int]] = []
     state: Mapping[str, Any] = {}
@@ -220,7 +220,7 @@ def short_times(
 
 
 def not_looked_at(history: History) -> list[str]:
-    """What the other rules had nothing to judge by: no answer of theirs is good then."""
+    """Report the evidence that is missing: a rule's silence proves nothing without it."""
     found = []
     if not history.acknowledged:
         found.append("nothing was acknowledged")
@@ -237,7 +237,7 @@ def not_looked_at(history: History) -> list[str]:
 
 
 def _blind(history: History) -> list[str]:
-    """Where the recorder did not look on while records were acknowledged."""
+    """Report the holes in the recording while records were acknowledged."""
     times = [of.at for of in history.acknowledged.values() if of.at]
     if not times or not history.observed:
         return []

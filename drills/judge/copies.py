@@ -1,8 +1,7 @@
 """After healing: do the three copies of each partition, and the voters' trees, hold the same?
 
-Compared are the topics whose records are only ever deleted from their beginning. A compacted one
-(__consumer_offsets) is cleaned by each broker in its own time: its copies differ in their batches,
-and not in what they say.
+Only topics without compaction are compared. Each broker cleans a compacted topic
+(__consumer_offsets) in its own time: its copies differ in their batches, and not in what they say.
 """
 
 from __future__ import annotations
@@ -51,10 +50,10 @@ Copies = dict[str, dict[str, Any]]  # by partition, by host
 
 
 def compare(cluster: Cluster) -> dict[str, Any]:
-    """{"partitions": {partition: {host: {first, end, digest, damage}}}, "differences": [sentence],
-    "skipped": {topic: why}, "trees": {voter: digest}, "tree_differences": [sentence]}.
+    """Compare the replicas and the voters' trees. Raises OSError if a host cannot be asked.
 
-    Raises OSError where a host cannot be asked.
+    Returns {"partitions": {partition: {host: {first, end, digest, damage}}}, "differences":
+    [sentence], "skipped": {topic: why}, "trees": {voter: digest}, "tree_differences": [sentence]}.
     """
     topics, skipped = _topics(cluster)
     wanted: dict[str, tuple[int, int | None]] = dict.fromkeys(topics, (0, None))
@@ -86,7 +85,7 @@ def common(copies: Any) -> tuple[int, int | None]:
 
 
 def differences(copies: Copies, replicas: Mapping[str, int]) -> list[str]:
-    """What is not the same, as sentences. `replicas` is how many copies each partition has."""
+    """Return a sentence for each difference. `replicas`: each partition's number of copies."""
     found = []
     for name, of in copies.items():
         there = {host: copy for host, copy in of.items() if copy["first"] is not None}
@@ -103,9 +102,9 @@ def differences(copies: Copies, replicas: Mapping[str, int]) -> list[str]:
 
 
 def beginnings(copies: Copies) -> list[str]:
-    """Copies that begin at different offsets, which `common` leaves out of the comparison.
+    """Report copies that begin at different offsets, which `common` leaves out of the comparison.
 
-    Retention does this too, until its next check on each host; a lost head does it for ever.
+    Retention causes this until its next check on each host; a lost head causes it for ever.
     """
     found = []
     for name, of in copies.items():
@@ -148,7 +147,7 @@ def _ask(cluster: Cluster, wanted: Mapping[str, Any]) -> Copies:
 
 
 def _trees(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
-    """Each voter's own tree as a digest; and where they differ, after looking some times."""
+    """Return each voter's tree as a digest, and the differences left after TRIES looks."""
     for _ in range(TRIES):
         port = cluster.ports.zookeeper
         trees = {name: tree(f"{voter.address}:{port}") for name, voter in cluster.voters.items()}
@@ -164,7 +163,7 @@ def _trees(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
 
 
 def tree(address: str) -> dict[str, str]:
-    """Every lasting node that a voter holds: its data's digest and version. Raises OSError."""
+    """Return {path: data digest and version} of a voter's persistent nodes. Raises OSError."""
     from kazoo.exceptions import NoNodeError
 
     client = clients.zookeeper([address], timeout=10)

@@ -22,7 +22,7 @@ LOG_SECONDS = 180.0
 
 
 def versions(cluster: Cluster) -> dict[str, str]:
-    """What runs, by name."""
+    """Return the versions of the software in use, by name."""
     from importlib.metadata import version
 
     from confluent_kafka import libversion
@@ -80,7 +80,7 @@ def settings(cluster: Cluster) -> dict[str, Any]:
 
 
 def logs(cluster: Cluster, folder: Path, since: int) -> dict[str, str]:
-    """Each host's journal since a time (Unix ms), packed. Returns what could not be had."""
+    """Save each host's journal `since` (Unix ms), gzipped. Returns {host: why} of the failures."""
     folder.mkdir(exist_ok=True)
     command = (
         f'bash -c "set -o pipefail; journalctl -q --no-pager -o short-precise --since '
@@ -123,5 +123,5 @@ def sinks(result: Result) -> dict[str, Any]:
 
 
 def write(path: Path, content: object) -> None:
-    """A JSON file, whole or not at all."""
+    """Write a JSON file atomically."""
     textfile.write(path, json.dumps(content, indent=1) + "\n")

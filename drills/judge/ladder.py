@@ -43,7 +43,7 @@ class Figure:
 
     @property
     def targets(self) -> list[str]:
-        """Those of the median and the worst, for a table: "-" where one is not set."""
+        """The targets for the median and the worst, as table cells; "-" where none is set."""
         return ["-" if aim is None else f"{aim:g}" for aim in (self.rung.median, self.rung.worst)]
 
 
@@ -56,7 +56,7 @@ def _sshd(entry: Entry) -> float:
 
 
 def _stored(entry: Entry) -> float:
-    """How long the sink of the consumer itself stood still, or where it is none, the worst."""
+    """Return the pause of the struck consumer's sink; the worst sink's if it has no sink."""
     return entry.stored.get(entry.unit, max(entry.stored.values(), default=0.0))
 
 
@@ -97,8 +97,8 @@ def rungs(collectors: Sequence[str]) -> list[Rung]:
 
 
 def figures(entries: Sequence[Entry], collectors: Sequence[str]) -> list[Figure]:
-    """Median and worst of every rung that something happened on. What did not heal in time counts
-    with what it cost until then.
+    """Return the median and the worst of each rung that had a fault. A fault that did not heal in
+    time counts with its pause until then.
     """
     found = []
     for rung in rungs(collectors):

@@ -14,8 +14,8 @@ from standfast.records import of_feed
 def in_log(
     cluster: Cluster, topic: str, feed: str, seconds: float = 60, dead: bool = False
 ) -> FeedTotal:
-    """The feed's records in a topic's log. What is not read within `seconds` raises OSError; with
-    `dead` it counts as not there: its only copy is on a machine that died.
+    """Return the feed's records in a topic's log. Raises OSError if a partition is not read within
+    `seconds`. With `dead`, its records count as absent: its only copy is on a dead machine.
     """
     log, sequences = connect.topic_log(cluster, topic, seconds), Gather()
     offsets: defaultdict[int, Gather] = defaultdict(Gather)

@@ -32,10 +32,10 @@ class Read:
 def write(
     cluster: Cluster, topic: str, feed: str, folder: Path, seconds: float = SECONDS
 ) -> dict[str, object]:
-    """Read `topic`, and leave log.bin and log.json; returns what log.json says.
+    """Read `topic`, write log.bin and log.json; returns what log.json says.
 
     Raises OSError where the topic cannot be asked for at all; a partition that could not be read to
-    its end within `seconds` is named.
+    its end within `seconds` is listed under "unread".
     """
     log = connect.topic_log(cluster, topic, seconds)
     found: dict[int, Read] = {}
@@ -66,7 +66,7 @@ def _nothing() -> Read:
 
 
 def load(folder: Path) -> tuple[Mapping[int, Read], Mapping[str, object]]:
-    """What `write` left. Raises OSError, ValueError."""
+    """Return what `write` left: each partition's Read, and log.json. Raises OSError, ValueError."""
     about = json.loads((folder / "log.json").read_text())
     found = {}
     with (folder / "log.bin").open("rb") as file:

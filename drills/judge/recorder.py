@@ -31,7 +31,7 @@ PATIENCE = 1.0  # seconds for an answer
 
 
 class Recorder(threading.Thread):
-    """Writes until `stop()`; whatever happens meanwhile, it goes on."""
+    """Writes a line for each look until `stop()`, whatever happens to the cluster."""
 
     def __init__(self, cluster: Cluster, path: Path) -> None:
         super().__init__(name="recorder", daemon=True)
@@ -82,7 +82,7 @@ class Recorder(threading.Thread):
         client = self._client
         if not client.connected:
             raise ConnectionError("ZooKeeper does not serve")
-        # What a voter that lags says may be older than what it is held against.
+        # Sync first: a lagging voter's answer may be older than the ledger it is judged against.
         client.sync_async("/brokers").get(timeout=PATIENCE)
         ids = client.get_children_async("/brokers/ids")
         controller = client.get_async("/controller")
@@ -124,7 +124,7 @@ class Recorder(threading.Thread):
 
 
 def _voter(address: str) -> list[str] | None:
-    """A voter's mode ("" where it serves nobody) and the last transaction that it knows."""
+    """Return a voter's mode ("" if it does not serve) and last zxid; None for no answer."""
     try:
         said = connect.zookeeper_answer(address, "srvr", PATIENCE)
     except OSError:

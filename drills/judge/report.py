@@ -58,7 +58,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def write(folder: Path) -> Path:
-    """Write report.html into a run's folder. Raises OSError, ValueError where it is none."""
+    """Write report.html into a run's folder; return its path. Raises OSError, ValueError."""
     run, faults, verdict = _run(folder)
     path = folder / "report.html"
     templates = Environment(
@@ -170,7 +170,7 @@ def _high(values: list[float]) -> float:
 
 
 def _observed(path: Path, topic: str) -> list[tuple[int, int | None, int | None]]:
-    """Each look: when, how many brokers are registered, the least in-sync set; None: not seen."""
+    """Return (time, registered brokers, smallest in-sync set) of each look; None: not seen."""
     isr: dict[str, int] = {}
     found: list[tuple[int, int | None, int | None]] = []
     with path.open() as file:
