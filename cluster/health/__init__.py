@@ -1,1 +1,1 @@
-"""Questions to what was seen, each answered with findings: none means healthy."""
+"""Health checks on a snapshot. Each returns findings; an empty list means healthy."""

@@ -1,4 +1,4 @@
-"""What a check found that is not as it should be."""
+"""The finding: a fault that a health check reports."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ DEPLOY = "make deploy"  # the remedy of many findings
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing that is not as it should be, for a person.
+    """One fault, described for a person.
 
-    `what` says of what, `look` where to look or what to do. `settable` is False where the machine
-    cannot be brought to it (a container without the right): neither passed nor failed.
+    `what` names the faulty thing; `look` says where to look or what to do. `settable` is False if
+    the machine cannot fix it (an unprivileged container): the check neither passes nor fails.
     """
 
     what: str

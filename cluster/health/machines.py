@@ -1,6 +1,6 @@
 """Whether a machine is fit for what runs on it: clock, disk, kernel, versions, ports.
 
-Questions to what was seen over SSH, each answered with findings; pure, as cluster.health.
+Each check is a pure function of what was seen over SSH, and returns findings.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from cluster.sizes import show_size
 ZOOKEEPER = UNITS["zookeeper"]
 MOST_OFF = 0.5  # seconds
 GOOD = {"ext4", "xfs"}
-# A power cut may lose what was flushed, or write data after what names it.
+# With these mount options a power cut may lose flushed data, or write metadata before its data.
 UNSAFE = {"nobarrier", "barrier=0", "data=writeback"}
 
 
 def versions(seen: MachineSeen) -> list[Finding]:
-    """Java and Python are those of a release that Standfast knows."""
+    """Find an unknown OS release, or a Java or Python version that does not match the release."""
     release = RELEASES.get(seen.release)
     if release is None:
         known = " or ".join(RELEASES)
@@ -46,7 +46,7 @@ def versions(seen: MachineSeen) -> list[Finding]:
 
 
 def kernel(sysctl_conf: str, seen: MachineSeen) -> list[Finding]:
-    """The kernel's settings are those of the rendered sysctl.conf."""
+    """Return a finding for each kernel setting that differs from the rendered sysctl.conf."""
     found = []
     for name, value in properties(sysctl_conf).items():
         here = seen.sysctl.get(name)
@@ -63,7 +63,9 @@ def kernel(sysctl_conf: str, seen: MachineSeen) -> list[Finding]:
 
 
 def clock(name: str, seen: Mapping[str, ClockSeen]) -> list[Finding]:
-    """The clock of `name` is within half a second of the controller's and the other machines'."""
+    """Return a finding if the clock of `name` is more than half a second off the controller's or
+    the machines' median, or cannot be measured that exactly.
+    """
     own = seen[name]
     others = [c.offset for n, c in seen.items() if n != name]
     middle = statistics.median([c.offset for c in seen.values()])
@@ -85,7 +87,7 @@ def clock(name: str, seen: Mapping[str, ClockSeen]) -> list[Finding]:
 
 
 def synchronised(seen: MachineSeen) -> list[Finding]:
-    """A time server keeps the clock."""
+    """Return a finding if no time server synchronises the clock."""
     if seen.synchronised:
         return []
     where = (
@@ -97,7 +99,7 @@ def synchronised(seen: MachineSeen) -> list[Finding]:
 
 
 def large_enough(cluster: Cluster, host: Host, path: str, seen: MachineSeen) -> list[Finding]:
-    """The disk is at least as large as the inventory declares."""
+    """Return a finding if the disk is missing, or smaller than the inventory declares."""
     here, declared = seen.disks.get(path), cluster.disk_of(host)
     if here is None:
         return [Finding(path, "a directory", "none", DEPLOY)]
@@ -108,7 +110,7 @@ def large_enough(cluster: Cluster, host: Host, path: str, seen: MachineSeen) -> 
 
 
 def room(cluster: Cluster, path: str, seen: MachineSeen) -> list[Finding]:
-    """What else is on the disk leaves the room that is promised, and it does not fill up."""
+    """Find a disk that is missing, nearly full, or left too little room for the promise."""
     here = seen.disks.get(path)
     if here is None:
         return [Finding(path, "a directory", "none", DEPLOY)]
@@ -124,12 +126,12 @@ def room(cluster: Cluster, path: str, seen: MachineSeen) -> list[Finding]:
 
 
 def nearly_full(free: float, size: float) -> bool:
-    """Whether less than a tenth of a disk is free: what a replica fetches anew may not fit."""
+    """Whether less than a tenth of a disk is free: a replica that fetches anew may not fit."""
     return free < disk.LEAST_FREE * size
 
 
 def free(what: str, seen: DiskSeen) -> list[Finding]:
-    """A tenth of a disk is free."""
+    """Return a finding if less than a tenth of the disk is free."""
     if not nearly_full(seen.free, seen.size):
         return []
     expected = f"at least {show_size(disk.LEAST_FREE * seen.size)} free (a tenth)"
@@ -138,7 +140,7 @@ def free(what: str, seen: DiskSeen) -> list[Finding]:
 
 
 def file_system(path: str, seen: MachineSeen) -> list[Finding]:
-    """The data lies on ext4 or XFS, with barriers."""
+    """Return a finding unless the data is on ext4 or XFS, mounted with safe options."""
     here = seen.disks.get(path)
     if here is None:
         return [Finding(path, "a directory", "none", DEPLOY)]
@@ -159,7 +161,7 @@ def file_system(path: str, seen: MachineSeen) -> list[Finding]:
 
 
 def firewall(seen: MachineSeen) -> list[Finding]:
-    """The rules that are loaded are those of the file in use, and will be after a boot."""
+    """Return a finding if the loaded rules differ from the current file, or a boot loses them."""
     if (here := seen.firewall) is None or here.holds:
         return []
     if here.as_meant:
@@ -172,7 +174,7 @@ def firewall(seen: MachineSeen) -> list[Finding]:
 
 
 def other_firewalls(cluster: Cluster, seen: MachineSeen) -> list[Finding]:
-    """No other firewall filters beside ours: a packet must pass both."""
+    """Return a finding if ufw or firewalld is active: a packet must pass it and our rules."""
     beside = seen.firewall.beside if seen.firewall else ()
     ports = ", ".join(map(str, (*cluster.kafka_ports, *cluster.voter_ports, cluster.ports.metrics)))
     close = {"ufw": "ufw disable", "firewalld": "systemctl disable --now firewalld"}
@@ -186,12 +188,12 @@ def other_firewalls(cluster: Cluster, seen: MachineSeen) -> list[Finding]:
 
 
 def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> list[Finding]:
-    """The servers listen at their addresses, and nowhere else."""
+    """Find servers that do not listen at their addresses, or that listen elsewhere."""
     numbers = cluster.ports
     expected = {}
     if machine.name in cluster.voters:
         expected = dict.fromkeys((numbers.zookeeper, numbers.zookeeper_election), ZOOKEEPER)
-    if leads:  # the ensemble's leader alone lets followers in
+    if leads:  # only the ensemble's leader listens for followers
         expected[numbers.zookeeper_peer] = ZOOKEEPER
     if isinstance(machine, Host):
         expected |= dict.fromkeys(cluster.kafka_ports, "kafka.service")
@@ -202,14 +204,14 @@ def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> li
 
 
 def monitor_ports(cluster: Cluster, monitor: Monitor, seen: MachineSeen) -> list[Finding]:
-    """A monitor's services listen where they should, and nowhere else."""
+    """Find a monitor's services that do not listen where they should, or listen elsewhere."""
     at = dict.fromkeys(monitor.ports, listens(cluster, monitor)) | {"alertmanager": LOOPBACK}
     places = {(at[name], port): f"standfast-{name}.service" for name, port in monitor.ports.items()}
     return _listening(places, seen)
 
 
 def _listening(places: Mapping[tuple[str, int], str], seen: MachineSeen) -> list[Finding]:
-    """`places` has the unit that listens at each address and port."""
+    """Find missing and stray listeners. `places` maps (address, port) to the expected unit."""
     ours = {process.pid: unit for unit, process in seen.processes.items()}
     found = []
     for (address, port), unit in places.items():

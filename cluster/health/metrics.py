@@ -7,7 +7,7 @@ from collections.abc import Collection
 from cluster.health.finding import Finding
 from cluster.model import UNITS, Cluster
 
-# For each service that has metrics, one that it always has.
+# For each service with metrics, one metric that it always exports.
 SIGNS = {
     "probe": "standfast_probe_timestamp_seconds",
     "alert": "standfast_alarms_untold",
@@ -16,8 +16,8 @@ SIGNS = {
 
 
 def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> list[Finding]:
-    """What node_exporter serves on a machine has the metrics of each unit that is `running`."""
-    agents = cluster.agents(name) if UNITS["probe"] in running else {}  # it reads them
+    """Return a finding for each `running` unit whose metrics node_exporter's `text` lacks."""
+    agents = cluster.agents(name) if UNITS["probe"] in running else {}  # the probe reads them
     signs = SIGNS | {of: f'standfast_agent_up{{server="{of}"}} 1' for of in agents}
     signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.collectors}
     signs["metrics"] = "node_textfile_scrape_error 0"
@@ -29,6 +29,6 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
 
 
 def scraped(cluster: Cluster, up: Collection[str]) -> list[Finding]:
-    """A monitor reads every machine; `up` are those that it does."""
+    """Return a finding for each machine that is not in `up`, the machines a monitor scrapes."""
     look = f"journalctl -u {UNITS['metrics']} there; Prometheus' own page /classic/targets"
     return [Finding(name, "scraped", "not", look) for name in cluster.present if name not in up]

@@ -1,8 +1,8 @@
-"""Whether a cluster is healthy: small questions to what was seen of it, answered with findings.
+"""Health checks on ZooKeeper, the brokers and the topics. Each check returns findings.
 
-No sockets and no clock here. An empty answer is a healthy one; what could not be read counts as
-unhealthy. Some facts are needed by the status too, as names and numbers (leading, strangers,
-single, behind, short): each is decided here once.
+The checks use no sockets and no clock. An empty list means healthy; anything unreadable counts as
+unhealthy. The status needs some of the facts as names and numbers, and shares the functions that
+decide them (leading, strangers, single, behind, short).
 
 Over 300 lines: gates, status and verification find every question to the servers here.
 """
@@ -35,15 +35,16 @@ INTERNAL_REPLICAS, INTERNAL_MIN_ISR = 3, 2  # of Kafka's own topics
 
 
 def leading(voters: Mapping[str, VoterSeen]) -> list[str]:
-    """The voters that say that they lead."""
+    """Return the voters that report being the leader."""
     return [name for name, voter in voters.items() if voter.state == "leader"]
 
 
 def ensemble(
     cluster: Cluster, seen: Mapping[str, VoterSeen], but: str | None = None
 ) -> list[Finding]:
-    """One voter leads, and all the others follow it in sync. The voter `but` may be ill.
-    While voters change the leader may count one that goes, and not yet one that comes.
+    """Find voters that do not serve or are out of sync, and any number of leaders but one. The
+    voter `but` may be ill. While voters change, the leader may still count one that leaves, and not
+    yet one that joins.
     """
     there = cluster.there(cluster.voters)
     found = [f for name in there if name != but for f in serves(name, seen.get(name))]
@@ -63,7 +64,7 @@ def ensemble(
 
 
 def serves(name: str, voter: VoterSeen | None) -> list[Finding]:
-    """The voter `name` answers, and leads or follows."""
+    """Return a finding if the voter `name` does not answer, or neither leads nor follows."""
     where = f"journalctl -u zookeeper.service on {name}"
     if why := voter.complaint if voter else NOT_ASKED:
         return [Finding(name, "a voter that answers", why, where)]
@@ -74,7 +75,7 @@ def serves(name: str, voter: VoterSeen | None) -> list[Finding]:
 
 
 def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
-    """The voter `name` runs with exactly the inventory's ensemble."""
+    """Return a finding if the voter `name` runs with another ensemble than the inventory's."""
     expected, actual = _lines(cluster, cluster.voters), set(seen.members)
     if expected == actual:
         return []
@@ -86,7 +87,7 @@ def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
 
 
 def _lines(cluster: Cluster, voters: Mapping[str, Voter]) -> set[str]:
-    """Voters, as ZooKeeper's settings name them."""
+    """Return the voters' `server.N=…` lines, as in ZooKeeper's configuration."""
     ports = cluster.ports
     return {
         f"server.{v.zookeeper_id}={v.address}:{ports.zookeeper_peer}:{ports.zookeeper_election}"
@@ -98,8 +99,8 @@ def _lines(cluster: Cluster, voters: Mapping[str, Voter]) -> set[str]:
 
 
 def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> list[Finding]:
-    """Exactly the inventory's brokers are registered, at their addresses; one is controller. The
-    broker of `but` may be missing.
+    """Find brokers that are not registered at their addresses or not in the inventory, and a
+    missing controller. The broker of `but` may be missing.
     """
     if seen.complaint:
         where = "make verify again once it serves"
@@ -117,7 +118,7 @@ def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> lis
 
 
 def registration(cluster: Cluster, seen: Registry, host: Host) -> list[Finding]:
-    """The broker of a host is registered at its address."""
+    """Return a finding if the host's broker is not registered at its address."""
     address, actual = f"{host.address}:{cluster.ports.kafka}", seen.brokers.get(host.broker_id)
     # On its way to TLS a broker has two ports, and names the old one first.
     if actual == address or (
@@ -130,7 +131,7 @@ def registration(cluster: Cluster, seen: Registry, host: Host) -> list[Finding]:
 
 
 def strangers(cluster: Cluster, seen: Registry) -> dict[int, str]:
-    """The registered brokers that are of no host of the inventory, with their addresses."""
+    """Return the addresses, by id, of registered brokers that the inventory does not name."""
     known = {host.broker_id for host in cluster.hosts.values()}
     return {number: at for number, at in sorted(seen.brokers.items()) if number not in known}
 
@@ -143,7 +144,7 @@ def has_controller(cluster: Cluster, seen: Registry) -> bool:
 def one_cluster(
     name: str, seen: Registry, meta_properties: Mapping[str, str], broker_id: int
 ) -> list[Finding]:
-    """The data on the host `name` is of the cluster that ZooKeeper knows, and of this broker."""
+    """Return a finding if the data on the host `name` belongs to another cluster or broker."""
     why = "another broker's disk is mounted there, or ZooKeeper was wiped"
     where = f"{META} on {name}; never delete it: {why}"
     found = []
@@ -158,7 +159,7 @@ def one_cluster(
 
 
 def answers(name: str, seen: BrokerSeen) -> list[Finding]:
-    """The broker on the host `name` answers itself."""
+    """Return a finding if the broker on the host `name` does not answer when asked directly."""
     if not seen.complaint:
         return []
     return [Finding(name, "a broker that answers", seen.complaint, BROKER.format(name))]
@@ -167,8 +168,8 @@ def answers(name: str, seen: BrokerSeen) -> list[Finding]:
 def knows_all(
     cluster: Cluster, name: str, seen: BrokerSeen, but: Host | None = None
 ) -> list[Finding]:
-    """The broker on the host `name` answers itself, and knows exactly the others; whether it knows
-    that of `but` does not count.
+    """Return a finding if the broker on the host `name` does not answer, or lists other brokers
+    than the inventory. The broker of `but` and those that are down for days do not count.
     """
     if seen.complaint:
         return answers(name, seen)
@@ -187,7 +188,7 @@ def knows_all(
 
 
 def partitions(seen: TopicsSeen, holds: Callable[[TopicSeen, Partition], bool]) -> Places:
-    """The partitions of which something holds."""
+    """Return the numbers, by topic, of the partitions for which `holds` is true."""
     found = {
         topic.name: [n for n, p in enumerate(topic.partitions) if holds(topic, p)]
         for topic in seen.topics.values()
@@ -196,27 +197,27 @@ def partitions(seen: TopicsSeen, holds: Callable[[TopicSeen, Partition], bool]) 
 
 
 def single(seen: TopicsSeen) -> Places:
-    """The partitions with a single copy, which dies with its machine. No inventory asks for one."""
+    """Return the partitions with one replica, lost with its machine. No inventory asks for one."""
     return partitions(seen, lambda _, p: len(p.replicas) < 2)
 
 
 def behind(seen: TopicsSeen, broker: int) -> Places:
-    """The partitions of which a broker has a copy that is not in sync with the leader. Where there
-    is no leader no copy can be.
+    """Return the partitions whose replica on `broker` is out of sync. Partitions without a leader
+    are left out, since no replica can be in sync there.
     """
     return partitions(seen, lambda _, p: broker in p.behind and p.leader >= 0)
 
 
 def short(seen: TopicsSeen, but: Collection[int] = ()) -> Places:
-    """The partitions with fewer in-sync replicas than a write needs; those on the brokers `but` do
-    not count.
+    """Return the partitions with fewer in-sync replicas than their min ISR. Replicas on the brokers
+    `but` are not counted.
     """
     return partitions(seen, lambda t, p: len(set(p.isr).difference(but)) < (t.min_isr or 0))
 
 
 def whole(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
-    """No partition, of whatever topic, is without a leader or has a replica out of sync; those on
-    the brokers `but` do not count.
+    """Find the partitions, of any topic, that have no leader or a replica out of sync. Replicas on
+    the brokers `but` may be out of sync.
     """
 
     def lack(p: Partition) -> str:
@@ -230,7 +231,7 @@ def whole(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
 
 
 def writable(seen: TopicsSeen) -> list[Finding]:
-    """Every partition has as many in-sync replicas as its topic needs for a write."""
+    """Return a finding for each topic whose min ISR is unknown, or not met by a partition."""
     found = [
         Finding(topic.name, "a min.insync.replicas", "unknown", TOPICS)
         for topic in seen.topics.values()
@@ -244,7 +245,7 @@ def writable(seen: TopicsSeen) -> list[Finding]:
 
 
 def on_three(seen: TopicsSeen) -> list[Finding]:
-    """Kafka's own topics are on three brokers, min ISR 2; no other topic has a single copy."""
+    """Find internal topics without 3 replicas and min ISR 2, and others with a single replica."""
     where = "kafka-reassign-partitions.sh; a death would take what has a single copy"
     found = [
         Finding(name, "replication 2 at least", "1", where)
@@ -264,8 +265,8 @@ def on_three(seen: TopicsSeen) -> list[Finding]:
 
 
 def preferred(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
-    """Every partition is led by its preferred leader: the load lies where it was meant to. Nobody
-    expects the brokers `but` to lead.
+    """Find the partitions that their preferred leader does not lead, which skews the load. The
+    brokers `but` are not expected to lead.
     """
 
     def lack(p: Partition) -> str:
@@ -297,7 +298,7 @@ def _lacking(
 
 
 def unread(seen: TopicsSeen) -> list[Finding]:
-    """The topics could be read, and there are some."""
+    """Return a finding if the topics could not be read, or there are none."""
     if not seen.complaint and seen.topics:
         return []
     shown = seen.complaint or "no topic at all"

@@ -1,6 +1,6 @@
 """Whether a machine's services and their files are as rendered.
 
-Questions to what was seen over SSH, each answered with findings; pure, as cluster.health.
+Each check is a pure function of what was seen over SSH, and returns findings.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from cluster.files.render import FileSet, fingerprint
 from cluster.health.finding import DEPLOY, Finding
 from cluster.observed.seen import FileSeen, MachineSeen, SetSeen, texts
 
-EXPOSURE = 2.0  # how much a unit may be able to do, as `systemd-analyze security` rates it: 0 to 10
+EXPOSURE = 2.0  # the highest exposure allowed, as `systemd-analyze security` rates a unit: 0 to 10
 
 
 # --- services ---
 
 
 def active(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """Every service runs, and will after a boot."""
+    """Return a finding for each service that does not run, or will not start after a boot."""
     found = []
     for unit in _services(sets):
         if not (seen.runs(unit) and seen.is_enabled(unit)):
@@ -36,7 +36,7 @@ def active(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def supervised(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """systemd holds every property as the unit in use sets it."""
+    """Find units that systemd has not loaded, or holds otherwise than their current file says."""
     found = []
     for unit, wanted in _services(sets).items():
         shown = seen.units.get(unit, {})
@@ -53,8 +53,8 @@ def supervised(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def current(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """Every service runs as what is staged says: staged, current and running differ in nothing
-    that counts (comments do not).
+    """Return a finding for each service whose staged, current and running sets differ. Differences
+    in comments do not count.
     """
     found = []
     for wanted in sets:
@@ -76,7 +76,7 @@ def current(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def _same(here: SetSeen, one: str | None, other: str) -> bool:
-    """Whether two sets differ in nothing that counts."""
+    """Whether two sets are equal, apart from what does not count, such as comments."""
     if one == other:
         return True
     both = one in here.files and other in here.files
@@ -84,7 +84,7 @@ def _same(here: SetSeen, one: str | None, other: str) -> bool:
 
 
 def _changed(here: SetSeen) -> list[str]:
-    """The names of the files that differ between what is staged and what is in use."""
+    """Return the names of the files that differ between the staged and the current set."""
     staged, used = (here.files.get(name or "", {}) for name in (here.staged, here.current))
     names = sorted(staged.keys() | used.keys())
     return [
@@ -93,14 +93,14 @@ def _changed(here: SetSeen) -> list[str]:
 
 
 def _unit(wanted: FileSet, seen: MachineSeen) -> str:
-    """The text of the unit in use; as rendered where it cannot be read."""
+    """Return the text of the current unit file, or the rendered text if it cannot be read."""
     here = seen.set_of(wanted.service)
     unit = here.files.get(here.current or "", {}).get(wanted.unit or "")
     return unit.text if unit and unit.text else wanted.files[wanted.unit or ""]
 
 
 def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """Every process has the limits that its unit asks for."""
+    """Find processes that are missing, or lack their unit's open-file limit or OOM score."""
     found = []
     for unit, wanted in _services(sets).items():
         process, text = seen.processes.get(unit), _unit(wanted, seen)
@@ -110,7 +110,7 @@ def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
         where = f"cat /proc/{process.pid}/limits; systemctl restart {unit} if the unit has changed"
         files, wish = process.open_files, unitfile.open_files(text)
         if wish is not None and files is not None and files < wish:
-            # A container's init that may not raise limits hands on its own, without a word.
+            # A container's init that may not raise limits silently passes on its own.
             ceiling = not seen.may_raise_limits and files == seen.most_open_files
             where_now = (
                 "the container's own limit; on a machine of its own it holds" if ceiling else where
@@ -126,8 +126,8 @@ def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def class_data(server: str, state: str, there: bool) -> list[Finding]:
-    """A server's class-data archive is `there` and fits, or is being made. `state` is that of the
-    unit which asks Java after each start, and makes another where it does not fit.
+    """Return a finding if a server has no fitting class-data archive, and none is being made.
+    `state` is that of the unit that checks the archive after each start, and remakes it if needed.
     """
     if state in ("activating", "active") or (there and state != "failed"):
         return []
@@ -137,7 +137,7 @@ def class_data(server: str, state: str, there: bool) -> list[Finding]:
 
 
 def native_crypto(server: str, mapped: str) -> list[Finding]:
-    """A server has loaded the native crypto provider. `mapped` names the files in its memory."""
+    """Return a finding if the native crypto provider is not among a server's `mapped` files."""
     if "libamazonCorrettoCryptoProvider" in mapped:
         return []
     found = "Java's own code, which takes more CPU"
@@ -146,7 +146,7 @@ def native_crypto(server: str, mapped: str) -> list[Finding]:
 
 
 def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
-    """No service can do more than it needs; `rated` as EXPOSURE, by unit."""
+    """Return a finding for each unit that `rated` lacks, or rates above EXPOSURE."""
     return [
         Finding(
             unit,
@@ -163,7 +163,7 @@ def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
 
 
 def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """The staged files equal what the inventory renders, and nobody edited what is in use."""
+    """Find staged files that differ from the rendered ones, and current sets edited by hand."""
     found = []
     for wanted in sets:
         here = seen.set_of(wanted.service)
@@ -190,7 +190,7 @@ def _differs(wanted: FileSet, there: Mapping[str, FileSeen], name: str) -> bool:
 
 
 def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]:
-    """The first line that differs, as rendered and as found; nothing of a secret."""
+    """Return the first line that differs, as rendered and as found. Never quote a secret."""
     if there is None:
         return "the file", "no such file"
     if name not in wanted.files:
@@ -206,7 +206,7 @@ def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]
 
 
 def links(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """Where the system looks for a file, a link leads to the set in use."""
+    """Return a finding for each system path that is not a link into the current set."""
     found = []
     for wanted in sets:
         for path, target in wanted.targets.items():
@@ -217,7 +217,9 @@ def links(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def guarded(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """A secret can be read by its service alone; nobody but root writes a file of a set."""
+    """Find secrets that others than their service can read, and set files that others than root can
+    write.
+    """
     found = []
     for wanted in sets:
         here = seen.set_of(wanted.service)
@@ -236,7 +238,7 @@ def guarded(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 
 def owned(expected: Mapping[str, str], seen: MachineSeen) -> list[Finding]:
-    """Each data directory (`expected`: path to owner) is its service's, and closed to others."""
+    """Find data directories (`expected`: path to owner) with a wrong owner, or open to others."""
     found = []
     for path, user in expected.items():
         folder = seen.folders.get(path)
@@ -249,11 +251,11 @@ def owned(expected: Mapping[str, str], seen: MachineSeen) -> list[Finding]:
 
 
 def unpacked(expected: Iterable[str], seen: MachineSeen) -> list[Finding]:
-    """Every archive was unpacked to its end."""
+    """Return a finding for each expected archive that was not unpacked completely."""
     missing = [path for path in expected if path not in seen.whole]
     return [Finding(path, "unpacked to its end", "not", DEPLOY) for path in missing]
 
 
 def _services(sets: Iterable[FileSet]) -> dict[str, FileSet]:
-    """The sets that a process runs on, by unit."""
+    """Return the sets that have a systemd unit, by unit."""
     return {wanted.unit: wanted for wanted in sets if wanted.unit}

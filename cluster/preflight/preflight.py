@@ -1,7 +1,7 @@
-"""Whether machines are fit to be deployed on, before anything is there; also where all of it runs.
+"""Check whether machines are fit for a deploy, whether they are bare or already in use.
 
-Pure: what was seen of a machine is answered with findings, each with what to do. What holds for a
-running cluster as well is judged by cluster.health.machines.
+Pure: each check returns findings on what was seen of a machine, with remedies. The checks that also
+apply to a running cluster are in cluster.health.machines.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ UMASK = 0o022
 class Survey:
     """What only a preflight looks at on a machine (asking/survey.py).
 
-    `noexec` are those folders of EXECUTABLE where nothing can be run; `installing` is the program
-    that holds apt's or dpkg's lock, and `interrupted` whether dpkg was; `namespaces` is why there
-    are none, `greeting` the first line that a log-in shell prints.
+    `noexec` lists the folders of EXECUTABLE that are mounted noexec. `installing` is the program
+    that holds apt's or dpkg's lock; `interrupted` says that dpkg was interrupted. `namespaces` says
+    why none can be created. `greeting` is the first line that a login shell prints.
     """
 
     umask: int
@@ -46,8 +46,8 @@ class Survey:
 
 @dataclass(frozen=True)
 class Seen:
-    """A machine as a preflight sees it; `refusals` are what a deploy would be refused for there,
-    `running` is whether Standfast runs on any of the machines already.
+    """A machine as a preflight sees it. `refusals` are the reasons to refuse a deploy there.
+    `running` says whether Standfast already runs on any of the machines.
     """
 
     machine: MachineSeen
@@ -63,14 +63,14 @@ Judge = Callable[[Cluster, Machine, Seen], list[Finding]]
 
 
 def packages(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """apt can install something."""
+    """Return a finding if dpkg was interrupted, so that apt cannot install anything."""
     if seen.survey.interrupted:
         return [Finding("dpkg", "all is configured", "it was interrupted", "dpkg --configure -a")]
     return []
 
 
 def runs_programs(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Programs can run where they are put."""
+    """Return a finding if the folder for Standfast's programs is mounted noexec."""
     return [
         Finding(path, "programs can run there", "mounted noexec", f"findmnt -T {path}; /etc/fstab")
         for path in seen.survey.noexec
@@ -79,7 +79,7 @@ def runs_programs(cluster: Cluster, machine: Machine, seen: Seen) -> list[Findin
 
 
 def sandbox(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """A unit with PrivateUsers= and PrivateTmp= can start."""
+    """Return a finding if a unit with PrivateUsers= and PrivateTmp= could not start."""
     if not seen.survey.namespaces:
         return []
     look = "sysctl user.max_user_namespaces: 0 forbids them to everybody"
@@ -87,7 +87,7 @@ def sandbox(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def address(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """The inventory's address is the machine's own: its servers listen there."""
+    """Return a finding if the machine does not own the address that its servers listen at."""
     if seen.survey.owns_address:
         return []
     what = f"{_section(machine)}.{machine.name}.address"
@@ -101,18 +101,18 @@ def _section(machine: Machine) -> str:
 
 
 def large_enough(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """The disk is as the inventory declares it."""
+    """Return a finding if the disk is missing, or smaller than the inventory declares."""
     assert isinstance(machine, Host)
     return health.large_enough(cluster, machine, DATA, seen.machine)
 
 
 def room(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """The disk has room for what is promised."""
+    """Return findings if the disk lacks room for the promise, or is nearly full."""
     return health.room(cluster, DATA, seen.machine)
 
 
 def file_system(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """The file system keeps what was flushed."""
+    """Return a finding if the file system might lose flushed data."""
     return health.file_system(DATA, seen.machine)
 
 
@@ -120,7 +120,7 @@ def file_system(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]
 
 
 def others(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Nothing that a deploy would refuse to take over."""
+    """Return a finding for each thing that a deploy would refuse to take over."""
     return [
         Finding(r.what.removeprefix(f"{machine.name}: "), r.new, r.old, f"{r.why}; {r.instead}")
         for r in seen.refusals
@@ -128,8 +128,8 @@ def others(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """No data lie there before the first deploy. A machine that was installed anew, its disk kept,
-    is welcome back to a cluster that runs.
+    """Find Kafka's or ZooKeeper's data that are there before the first deploy. If the cluster runs
+    already they are accepted: a reinstalled machine may have kept its disk.
     """
     if seen.running:
         return []
@@ -156,14 +156,14 @@ def places(cluster: Cluster, machine: Machine) -> dict[int, str]:
 
 
 def installing(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Nobody installs packages right now."""
+    """Return a finding if another program is installing packages right now."""
     if not (holder := seen.survey.installing):
         return []
     return [Finding("apt's lock is held by", "nobody", holder, "a deploy waits for it")]
 
 
 def temporary(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Programs can run in /tmp."""
+    """Return a finding if /tmp is mounted noexec."""
     if TMP not in seen.survey.noexec:
         return []
     why = "Java gets a place of its own for the libraries that it unpacks"
@@ -171,7 +171,7 @@ def temporary(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def umask(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Files are for others to read."""
+    """Return a finding if the umask is not 022."""
     if seen.survey.umask == UMASK:
         return []
     why = "a deploy sets the modes of its files itself"
@@ -179,7 +179,7 @@ def umask(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def greeting(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """A log-in shell prints nothing."""
+    """Return a finding if a login shell prints anything."""
     if not seen.survey.greeting:
         return []
     said = repr(seen.survey.greeting[:40])
@@ -187,7 +187,7 @@ def greeting(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def names(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """/etc/hosts has no machine of the cluster on a line with other names, or another address."""
+    """Return a finding if /etc/hosts gives a cluster machine other names or another address."""
     addresses = {name: m.address for name, m in cluster.machines.items()}
     lines = seen.survey.hosts_file.splitlines()
     after = with_machines(seen.survey.hosts_file, addresses).splitlines()
@@ -197,8 +197,8 @@ def names(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def same_files(mine: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
-    """A deploy from here would bring the files that were deployed last: on a second controller, the
-    commit, the inventory, the passwords and the archives are the first one's.
+    """Return a finding if this controller renders other files than were deployed last. A second
+    controller needs the first one's commit, inventory, passwords and archives.
     """
     staged = {service: here.staged for service, here in seen.sets.items() if here.staged}
     other = [s.service for s in mine if staged.get(s.service, s.fingerprint) != s.fingerprint]
@@ -208,7 +208,7 @@ def same_files(mine: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
 
 @dataclass(frozen=True)
 class Check:
-    """A row of the table; `on` are the machines that have it."""
+    """A row of the preflight's table; `on` says which machines are checked."""
 
     group: str
     label: str

@@ -29,14 +29,14 @@ OTHERWISE = "is it on, and may this controller reach its sshd? `ProxyJump` in ss
 
 
 def no_session(user: str, machine: Machine, why: object) -> Finding:
-    """There is no SSH connection; `why` is what ssh says."""
+    """Return the finding for a failed SSH connection; `why` is ssh's message."""
     found = (remedy for part, remedy in SSH.items() if part in str(why))
     look = next(found, OTHERWISE).format(user=user, address=machine.address)
     return Finding("ssh", f"a session as {user}", str(why), look)
 
 
 def no_sudo(user: str, why: object) -> Finding:
-    """`sudo -n` does not work; `why` says so, and what to do where a password is wanted."""
+    """Return the finding for a failed `sudo -n`; `why` may have a remedy after "; "."""
     found, _, look = str(why).partition("; ")
     return Finding(
         "sudo", "root, without a password", found, look or f"install it, and let {user} in"
@@ -44,7 +44,7 @@ def no_sudo(user: str, why: object) -> Finding:
 
 
 def silent(printed: str) -> list[Finding]:
-    """A command that prints nothing prints nothing."""
+    """Return a finding if `true` printed anything over SSH."""
     if not printed:
         return []
     look = "take it out of ~/.bashrc there, or have it printed only where `[ -t 1 ]`"
@@ -52,7 +52,7 @@ def silent(printed: str) -> list[Finding]:
 
 
 def way(machine: Machine, address: str, port: int, jumps: bool) -> list[Finding]:
-    """ssh goes to the machine's address, port 22, and through no other machine."""
+    """Return a finding unless ssh goes straight to the machine's address, port 22."""
     expected, found = f"{machine.address}:22", f"{address}:{port}{' by a jump host' * jumps}"
     why = "as ssh_config and the inventory have it"
     return [Finding("ssh goes to", expected, found, why)] if found != expected else []
@@ -63,8 +63,8 @@ def way(machine: Machine, address: str, port: int, jumps: bool) -> list[Finding]
 
 @dataclass(frozen=True)
 class Knock:
-    """One machine's try at a port of another: what came of it (see asking/knock.py), and whether
-    somebody listened there at that time.
+    """One machine's attempt to connect to another's port: the result (see asking/knock.py), and
+    whether anything listened there at that time.
     """
 
     by: str
@@ -74,8 +74,8 @@ class Knock:
 
 
 def reached(machine: Machine, knocks: Iterable[Knock]) -> list[Finding]:
-    """Nothing between the machines keeps them from these ports. Refused is as good as open where
-    nobody listened yet.
+    """Return a finding for each port that others cannot reach. A refused connection counts as open
+    if nothing listened there yet.
     """
     wrong: dict[tuple[int, str], list[str]] = {}
     for knock in knocks:

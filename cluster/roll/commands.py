@@ -1,4 +1,4 @@
-"""The commands that make a set live on a host: built here, run elsewhere, asserted by tests."""
+"""Build the shell commands that make a set live on a host. Callers run them; tests check them."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from cluster.files.layout import PROFILE, ROLLS, RUN, SETS
 
 
 def link(service: str, fingerprint: str, name: str) -> str:
-    """Point a service's link `name` to a set, by a rename: a power cut leaves one or the other."""
+    """Point a service's link `name` to a set by a rename, which a power cut cannot tear."""
     folder = f"{SETS}/{service}"
     return f"ln -sfn {fingerprint} {folder}/.{name} && mv -T {folder}/.{name} {folder}/{name}"
 
 
 def restart(service: str, unit: str, fingerprint: str) -> str:
-    """Make a set the one in use and restart its unit with it; does not wait for that."""
+    """Make a set current and restart its unit. The command does not wait for the restart."""
     return sh(
         f"test -d {SETS}/{service}/{fingerprint}",
         f"rm -f {RUN}/{service}/applied",
@@ -29,7 +29,7 @@ def restart(service: str, unit: str, fingerprint: str) -> str:
 
 
 def applied(service: str, fingerprint: str) -> str:
-    """Make a set the one in use, and note that the running process has it without a restart."""
+    """Make a set current, and note that the running process took it without a restart."""
     note = f"{RUN}/{service}/applied"
     return sh(
         f"test -d {SETS}/{service}/{fingerprint}",
@@ -42,12 +42,12 @@ def applied(service: str, fingerprint: str) -> str:
 
 
 def good(service: str, fingerprint: str) -> str:
-    """Note that a service was healthy with a set: the one to put back when the next is not."""
+    """Mark a set as good: the service was healthy with it, and a failed step returns to it."""
     return sh(link(service, fingerprint, "good"), "sync")
 
 
 def note(entry: Mapping[str, object], sentence: str) -> str:
-    """Append to the host's journal of rolls, and say it in the system's log."""
+    """Append `entry` to the host's journal of rolls, and write `sentence` to the system log."""
     line = shlex.quote(json.dumps(entry, ensure_ascii=False))
     return sh(
         f"mkdir -p {ROLLS.rpartition('/')[0]}",
@@ -58,15 +58,15 @@ def note(entry: Mapping[str, object], sentence: str) -> str:
 
 
 def tool(line: str) -> str:
-    """A command line that finds Kafka's and Standfast's programs, and "$KAFKA", as after a log-in.
+    """Wrap a command line so that it finds Kafka's and Standfast's programs, and "$KAFKA".
 
-    No log-in shell: what a machine greets its users with would stand in the answer.
+    It uses no login shell, because the machine's greeting would end up in the output.
     """
     return sh(f". {PROFILE}", line)
 
 
 def sh(*commands: str) -> str:
-    """The commands as one, that stops at the first which fails. What they make, others may read,
-    whatever the machine's umask.
+    """Join commands into one that stops at the first failure. The files that they create are
+    readable by all, whatever the machine's umask.
     """
     return f"sh -c {shlex.quote(' && '.join(('umask 022', *commands)))}"

@@ -1,4 +1,4 @@
-"""What a roll has to do, from what was seen on the hosts; and in which order."""
+"""Work out the steps of a roll, and their order, from a snapshot of the hosts."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from cluster.model import Cluster, Witness
 from cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
 
 Kind = Literal["restart", "apply", "confirm", "reboot", "install"]
-MACHINE, PACKAGES = "machine", "packages"  # what a step is about that is about no service
+MACHINE, PACKAGES = "machine", "packages"  # the `service` of a step for a whole machine
 WHOLE = (MACHINE, PACKAGES)
 
 
 @dataclass(frozen=True)
 class Due:
-    """One service's set to be made live on one host.
+    """A step that makes one service's set live on one host.
 
-    `kind` is "restart"; "apply" where the process takes the change while it runs; "confirm" where
-    it runs with the set, and was not seen healthy since. "reboot" and "install" are steps of whole
-    machines (cluster.maintenance).
+    `kind` is "restart", "apply" (the running process takes the change) or "confirm" (the process
+    runs with the set, but has not been seen healthy with it). "reboot" and "install" are steps for
+    whole machines (cluster.maintenance).
     """
 
     host: str
@@ -34,21 +34,21 @@ class Due:
     fingerprint: str  # the set to make live
     good: str | None  # the set to put back
     why: tuple[str, ...] = ()  # sentences
-    # A broker's dynamic settings to change. None takes one away, since it would outlive a restart.
+    # Dynamic broker settings to change. None deletes a setting, which would outlive a restart.
     settings: Mapping[str, str | None] = field(default_factory=dict)
     down: bool = False  # its process does not run
     runs: str | None = None  # the set that it has now
 
     @property
     def name(self) -> str:
-        """As it is called on screens and in journals: "kafka on kafka1"."""
+        """The step's name on screens and in journals: "kafka on kafka1"."""
         return self.host if self.service == MACHINE else f"{self.service} on {self.host}"
 
 
 def due(
     cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Snapshot
 ) -> dict[tuple[str, str], Due]:
-    """Every step that is due, by host and service. Only what is staged on a host can be due.
+    """Return every step that is due, by host and service. Only a staged set can be due.
 
     A machine that could not be asked is left out: `seen.unasked` names it.
     """
@@ -64,7 +64,7 @@ def due(
 def not_staged(
     sets: Mapping[str, Sequence[FileSet]], seen: Snapshot
 ) -> dict[tuple[str, str], FileSet]:
-    """The rendered sets that a deploy would stage: they do not lie there, or not whole."""
+    """Return the rendered sets that a deploy would stage: those not staged, or not intact."""
     return {
         (host, wanted.service): wanted
         for host, mine in sets.items()
@@ -75,7 +75,7 @@ def not_staged(
 
 
 def is_staged(wanted: FileSet, here: SetSeen) -> bool:
-    """Whether a rendered set is the staged one, and lies there whole."""
+    """Whether a rendered set is the staged one, and all its files on the host are intact."""
     there = {name: file.digest for name, file in here.files.get(here.staged or "", {}).items()}
     return here.staged == wanted.fingerprint and there == wanted.digests
 
@@ -83,7 +83,7 @@ def is_staged(wanted: FileSet, here: SetSeen) -> bool:
 def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Due | None:
     here = machine.set_of(wanted.service)
     unit = wanted.unit or ""
-    # What was never started is brought up by a deploy.
+    # A deploy, not a roll, brings up a service that was never healthy.
     if here.staged is None or here.good is None:
         return None
     down = machine.is_down(unit)
@@ -139,11 +139,11 @@ def _hidden(wanted: FileSet) -> list[str]:
 
 
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
-    """Which of those that are left is done next.
+    """Return the next of the steps `left`, or None if there are none.
 
-    What is down goes first: the roll may be its cure. Then ZooKeeper's witnesses and followers, and
-    its leader last; the brokers, the controller last; the probes; the consumers, a whole consumer
-    after the other. Who leads is looked at anew each time: it changes in the course of a roll.
+    Services that are down go first: the roll may cure them. Then come ZooKeeper's witnesses,
+    followers and leader; the brokers, the controller last; the aides; and the consumers, one by
+    one. Leader and controller are read from `seen` each time, because they change during a roll.
     """
     machines = list(cluster.machines)
     controller = seen.registry.controller

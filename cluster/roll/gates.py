@@ -1,8 +1,8 @@
 """The roll's gates: whether a host may be restarted now, and whether it is well again after it.
 
-Pure questions to a snapshot, answered with findings; an empty answer opens the gate. What could not
-be read counts as unhealthy. What a host lacks itself never keeps it from being restarted: that may
-be its cure.
+Each gate is a pure function of a snapshot and returns findings; an empty list opens the gate.
+Anything unreadable counts as unhealthy. A fault of the service itself never blocks its restart,
+because the restart may cure it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from cluster.words import few, listed, places
 
 
 def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
-    """Why this step may not be taken now."""
+    """Return the findings that forbid this step now."""
     whole = step.service in WHOLE
     found = asked(seen, step.host) or ([] if whole else told(seen.machines[step.host], step))
     if stand := last_stand(seen):
@@ -38,7 +38,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         return found
     found += disks(cluster, seen, [step.host] if step.down else cluster.present)
     if step.down:
-        # What does not run cannot be made worse; and it may be what the others wait for.
+        # A stopped service cannot get worse, and the other services may be waiting for it.
         return found + (_quorum(seen) if step.service == "kafka" else [])
     mine = step.host if whole or step.service == "zookeeper" else None
     found += health.ensemble(cluster, seen.voters, but=mine)
@@ -58,7 +58,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
 
 
 def asked(seen: Snapshot, host: str) -> list[Finding]:
-    """The host could be asked over SSH."""
+    """Return a finding if the host did not answer over SSH."""
     if host in seen.machines:
         return []
     where = f"is {host} switched on, and in reach?"
@@ -66,14 +66,14 @@ def asked(seen: Snapshot, host: str) -> list[Finding]:
 
 
 def told(machine: MachineSeen, step: Due) -> list[Finding]:
-    """systemd said how the unit is."""
+    """Return a finding if systemd did not report the state of the step's unit."""
     where = f"systemctl status {step.unit} on {step.host}"
     silence = Finding(step.unit, "systemd's word on how it is", "none", where)
     return [] if machine.units.get(step.unit) else [silence]
 
 
 def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Finding]:
-    """The brokers' disks have room left."""
+    """Return a finding for each of `hosts` whose broker disk is nearly full or was not seen."""
     found = []
     for name in (name for name in hosts if name in cluster.hosts):
         machine, what = seen.machines.get(name), f"{DATA} on {name}"
@@ -86,8 +86,8 @@ def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Findin
 
 
 def brokers(cluster: Cluster, seen: Snapshot, but: Host | None = None) -> list[Finding]:
-    """All brokers of the inventory are registered, and none else; each answers and knows the
-    others. The broker of `but` may be ill. Those that --without names must be down.
+    """Find brokers that are unregistered, unknown to the inventory, silent or unaware of a peer,
+    and a missing controller. The broker of `but` may be ill; those in --without must be down.
     """
     found = health.registered(cluster, seen.registry, but) + returned(cluster, seen.registry)
     for name, host in cluster.there(cluster.hosts).items():
@@ -97,15 +97,15 @@ def brokers(cluster: Cluster, seen: Snapshot, but: Host | None = None) -> list[F
 
 
 def replicas(cluster: Cluster, topics: TopicsSeen, but: Host | None = None) -> list[Finding]:
-    """No partition is offline, under its min ISR, or lacks an in-sync replica but on `but` and on
-    machines that are down for days.
+    """Find partitions that are offline, under their min ISR, or have a replica out of sync.
+    Replicas on `but` and on machines that are down for days may be out of sync.
     """
     found = health.whole(topics, cluster.dead_brokers | ({but.broker_id} if but else set()))
     return found if topics.complaint else [*found, *health.writable(topics)]
 
 
 def keeps_min_isr(topics: TopicsSeen, host: Host) -> list[Finding]:
-    """Every partition keeps its min ISR without the host."""
+    """Return a finding for each topic that would fall under its min ISR without the host."""
     where = "nothing could be written there meanwhile: journalctl -u kafka.service"
     return [
         Finding(
@@ -119,7 +119,7 @@ def keeps_min_isr(topics: TopicsSeen, host: Host) -> list[Finding]:
 
 
 def copies(topics: TopicsSeen, host: Host) -> list[Finding]:
-    """No partition lies on this host alone."""
+    """Return a finding for each topic with a partition whose only replica is on this host."""
     found = []
     for name, numbers in health.single(topics).items():
         there = topics.topics[name].partitions
@@ -131,7 +131,7 @@ def copies(topics: TopicsSeen, host: Host) -> list[Finding]:
 
 
 def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> list[Finding]:
-    """The same consumer runs on another host, and takes over meanwhile."""
+    """Return a finding if no other host runs the consumer, so that none could take over."""
     unit = cluster.units(host)[consumer]
     others = [machine for name, machine in seen.machines.items() if name != host]
     if any(machine.runs(unit) for machine in others):
@@ -151,9 +151,9 @@ def _quorum(seen: Snapshot) -> list[Finding]:
 
 
 def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
-    """What the host itself lacks after its step. `began` is a look from when its process was new.
+    """Find what is wrong with the step's own service. `began` is a snapshot of its new process.
 
-    Where a finding lasts until the time is up, the roll puts the last good set back.
+    If a finding lasts until the timeout, the roll puts the last good set back.
     """
     found = asked(seen, step.host)
     if found:
@@ -170,11 +170,11 @@ def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[
 
 
 def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
-    """What the rest of the cluster lacks after a step. Where a finding lasts until the time is up,
-    the roll stops, and leaves the host as it is.
+    """Find what is wrong with the rest of the cluster after a step. If a finding lasts until the
+    timeout, the roll stops and leaves the host as it is.
     """
     if step.down or step.service in AIDES:
-        return []  # what else is down comes next, or is not the roll's to cure
+        return []  # other stopped services come next, or are not the roll's to cure
     found = health.ensemble(cluster, seen.voters)
     found += brokers(cluster, seen)
     found += replicas(cluster, seen.topics)
@@ -186,7 +186,7 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
 
 
 def runs(machine: MachineSeen, step: Due) -> list[Finding]:
-    """The unit is active, with the set that it should run with."""
+    """Return a finding if the unit is not active, or runs with another set than the step's."""
     shown = machine.units.get(step.unit, {})
     here = machine.set_of(step.service)
     where = f"journalctl -u {step.unit} on {step.host}"
@@ -204,7 +204,7 @@ def runs(machine: MachineSeen, step: Due) -> list[Finding]:
 
 
 def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
-    """The broker is registered, answers, and is in every in-sync set that it belongs to."""
+    """Return findings if the broker is unregistered, silent, or out of sync on any partition."""
     found = health.registration(cluster, seen.registry, host)
     found += health.answers(host.name, seen.broker(host.name))
     if late := health.behind(seen.topics, host.broker_id):
@@ -217,8 +217,8 @@ def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
 def progress(
     cluster: Cluster, seen: Snapshot, began: Snapshot, consumers: Iterable[str]
 ) -> list[Finding]:
-    """Each group has read on since `began`: past what was there then, or further than it was, or up
-    to an open transaction.
+    """Return a finding for each consumer that is stuck since `began`, or cannot be judged. A
+    partition is not stuck if its offset moved, reached the old end, or met an open transaction.
     """
     found = []
     for name in consumers:
@@ -228,7 +228,7 @@ def progress(
             found.append(Finding(name, "its group's positions", now.complaint, where))
             continue
         if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
-            continue  # it keeps its positions elsewhere
+            continue  # this script keeps its offsets outside Kafka
         topics = cluster.consumers[name].topics
         if unknown := [topic for topic in topics if not began.ends.get(topic)]:
             why = f"nobody told of {listed(unknown)}"

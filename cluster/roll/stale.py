@@ -1,7 +1,7 @@
-"""Which sets and archives on a machine are needed no more.
+"""Find the sets and archives that a machine no longer needs.
 
-Kept are the sets that run, are staged, are in use and were last good, and one more of each service:
-the newest of the others. An archive is kept for as long as a set that is kept names it.
+Each service keeps its running, staged, current and good sets, and the newest of its other sets. An
+archive stays as long as a kept set names it.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ MORE = 1  # sets of each service that are kept beside those that it uses
 
 
 def stale(left: Mapping[str, Any]) -> list[str]:
-    """The folders to remove. `left` is what tasks/roll/left.py prints: by service the sets in use,
-    all sets with their time and the archives that they name, all archives, those that a link names.
+    """Return the folders to remove. `left` is the output of tasks/roll/left.py: the sets in use by
+    service, all sets with their times and archives, all archives, and the linked archives.
     """
     used = {(service, name) for service, names in left["used"].items() for name in names}
     kept, gone = [], []
@@ -29,7 +29,7 @@ def stale(left: Mapping[str, Any]) -> list[str]:
             kept.append(one)
         else:
             gone.append(f"{SETS}/{service}/{name}")
-    # What a process runs with that has no set any more, nobody knows: then every archive stays.
+    # If a set in use is gone from the disk, its archives are unknown: keep every archive.
     if used - {(one["service"], one["name"]) for one in kept}:
         return gone
     named = {path for one in kept for path in one["archives"]} | set(left["linked"])

@@ -1,4 +1,4 @@
-"""A roll while a machine is down for days (--without): what has to wait for its return."""
+"""Find the steps of a roll that must wait while a machine is down for days (--without)."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ COPIES = "partitions would have fewer copies than a write needs meanwhile"
 
 
 def waits(cluster: Cluster, topics: TopicsSeen, name: str, service: str) -> str:
-    """What a restart of a service that runs on the host `name` would do while those machines are
-    away; "" where no harm.
+    """Return the harm (VOTES or COPIES) of restarting `service` on the host `name` while the
+    machines in --without are down, or "" if the restart is harmless.
     """
     if not cluster.without:
         return ""
@@ -32,14 +32,14 @@ def waits(cluster: Cluster, topics: TopicsSeen, name: str, service: str) -> str:
             for topic in topics.topics.values()
             for partition in topic.partitions
         )
-        # Of a partition that the dead have no copy of, the roll's gates judge.
+        # The roll's gates judge the partitions that have no replica on a dead broker.
         if any(own in of and of & dead and len(of - dead - {own}) < least for of, least in copies):
             return COPIES
     return ""
 
 
 def held_back(cluster: Cluster, topics: TopicsSeen, steps: Iterable[tuple[str, str]]) -> list[str]:
-    """Which steps (host and service) have to wait, in sentences: why, and what comes first."""
+    """Return sentences on the steps (host, service) that must wait: why, and what to do first."""
     same: dict[tuple[str, str], list[str]] = {}
     for host, service in steps:
         if why := waits(cluster, topics, host, service):
@@ -53,7 +53,7 @@ def held_back(cluster: Cluster, topics: TopicsSeen, steps: Iterable[tuple[str, s
 
 
 def returned(cluster: Cluster, seen: Registry) -> list[Finding]:
-    """The machines that are called away, and whose brokers are registered."""
+    """Return a finding for each machine in --without whose broker is registered after all."""
     where = "it is back: the same command without --without"
     return [
         Finding(name, "to be down, as you say", "its broker is registered", where)

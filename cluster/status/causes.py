@@ -1,6 +1,6 @@
-"""What costs a cluster its redundancy or its writes, and what to do: the most urgent first.
+"""Find the faults that cost a cluster redundancy or writes, each with its remedy.
 
-Each fault is told once, by the cause that explains most of it. What could not be asked is a cause.
+Each fault is reported once, by the cause that explains most of it. A failed query is a cause too.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ EXPIRED = "certificate has expired"  # OpenSSL's words
 
 
 def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
-    """All of them, in the order in which they are to be looked after."""
+    """Return every cause, the most urgent first."""
     return [
         *certificates(seen),
         *machines(cluster, seen, explain),
@@ -39,8 +39,8 @@ def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -
 
 
 def certificates(seen: Snapshot) -> list[Cause]:
-    """Certificates that have ended, in files or as a server shows them: nobody is let in any more,
-    and all servers look as if they were dead.
+    """Find expired certificates, in files or as a server presents them. They shut every client out,
+    so that all servers look dead.
     """
     now = datetime.fromtimestamp(seen.at, UTC)
     there = {name for name, machine in seen.machines.items() if ended(machine.identities, now)}
@@ -53,7 +53,7 @@ def certificates(seen: Snapshot) -> list[Cause]:
 
 
 def machines(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Machines that answer to nothing, and machines on which there is nothing."""
+    """Find machines that answer nothing at all, and machines without Standfast."""
     found, gone = [], listed(explain.gone)
     if len(explain.gone) == len(cluster.nodes):
         do = "look at this controller's own network; if that is up, switch them on"
@@ -69,8 +69,8 @@ def machines(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
 
 
 def _switch_on(cluster: Cluster, seen: Snapshot, explain: Explain) -> str:
-    """What to do about dead machines. In a narrowed ensemble they come back one at a time; without
-    a quorum there is the last stand by hand.
+    """Return the remedy for dead machines. They rejoin a narrowed ensemble one at a time. Without a
+    quorum, the remedy also offers a manual last stand.
     """
     of = narrowed(seen.machines.values())
     if of and (name := next_to_rejoin(cluster, of.voters)):
@@ -84,7 +84,7 @@ def _switch_on(cluster: Cluster, seen: Snapshot, explain: Explain) -> str:
 
 
 def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Disks that are missing, or full soon: a broker stops on a full disk."""
+    """Find disks that are missing or will soon be full: a broker stops on a full disk."""
     found = []
     for name in cluster.hosts:
         machine = seen.machines.get(name)
@@ -102,7 +102,7 @@ def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
 
 
 def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """No ZooKeeper leader: nothing that dies now is replaced, and nothing can be changed."""
+    """Report a ZooKeeper without a leader: no failover happens, and nothing can be changed."""
     if explain.led:
         return []
     of = narrowed(seen.machines.values())
@@ -115,12 +115,12 @@ def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     if not mends and explain.gone:
         mends = [_switch_on(cluster, seen, explain)]
     do = mends[0] if mends else "journalctl -u zookeeper.service on every voter"
-    # A producer that begins is given its id out of ZooKeeper.
+    # A new producer gets its producer id from ZooKeeper.
     return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
 
 
 def brokers(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Brokers that are missing, unwell or unknown; and no controller."""
+    """Find brokers that are missing, unhealthy or unknown, and a missing controller."""
     here = [name for name in cluster.hosts if name not in explain.away]
     found = explain.together("kafka", here, explain.broker)
     registry = seen.registry
@@ -137,7 +137,7 @@ def brokers(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
 
 
 def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
-    """Replicas that are missing though their brokers live, and copies that never were."""
+    """Find leaderless or lagging partitions on live brokers, and those with too few replicas."""
     found = []
     # Where the last in-sync replica is on a dead broker, that broker is the cause.
     leaderless = health.partitions(
@@ -150,7 +150,7 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
     for name, host in cluster.hosts.items():
         there = health.behind(seen.topics, host.broker_id) if host.broker_id in writes.live else {}
         if not there or explain.broker(name) is not None:
-            continue  # that it is not well is said
+            continue  # brokers() already reports an unhealthy broker
         count = sum(map(len, there.values()))
         which = places(there) if count < writes.all else f"any of the {count} partitions"
         late.setdefault(which, []).append(name)
@@ -173,7 +173,7 @@ def _copies(found: Places) -> str:
 
 
 def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Voters that do not serve, follow out of sync, or are of another ensemble."""
+    """Find voters that do not serve, are out of sync, or belong to another ensemble."""
     if not explain.led:
         return []  # quorum() says so
     of = narrowed(seen.machines.values())
@@ -186,7 +186,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         out = f"{what}; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
         if outside:
             found.append(Cause(out, following(cluster, of.voters)))
-        else:  # the last return was interrupted before the records were taken away
+        else:  # the last rejoin was interrupted before it removed the notes of the narrowing
             found.append(Cause(f"{what}: its end was interrupted", f"fab rejoin {voters[-1]}"))
     others = len(voters) - 1
     silent = sum(explain.voter(name) is not None for name in voters)
@@ -204,7 +204,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         name
         for name, voter in seen.voters.items()
         if voter.state and not of and health.membership(cluster, name, voter)
-        if (name, "zookeeper") not in explain.steps  # then the roll brings it
+        if (name, "zookeeper") not in explain.steps  # otherwise the roll mends it
     ]
     if apart:
         what = f"ZooKeeper on {listed(apart)} counts other voters than the inventory's"
@@ -213,7 +213,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
 
 
 def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
-    """Topics that are missing, or take a write with fewer copies than they should."""
+    """Find topics that are missing, or whose min ISR is lowered."""
     found: list[Cause] = []
     if not writes.known:
         return found
@@ -241,7 +241,7 @@ def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
 
 
 def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
-    """What could not be asked, and is not explained by what is gone."""
+    """Find the failed queries that no dead machine explains."""
     found = [
         Cause(f"{name} could not be looked at: {why}", f"ssh {name}")
         for name in cluster.nodes

@@ -1,4 +1,4 @@
-"""Why a service does not do its work on a host, as far as can be seen, and what to do there."""
+"""Explain why a service does not work on a host, as far as can be seen, and what to do."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ Missing = Mapping[tuple[str, str], FileSet]
 
 
 STARTING = 60.0  # seconds that a new process may take before it is called ill
-NEW = 300.0  # seconds that a process must have run before its restarts are history
+NEW = 300.0  # seconds of uptime after which a process's restarts no longer count
 
 
 @dataclass(frozen=True)
 class Cause:
-    """One thing that is not as it should be: `what` was seen, and what to `do` about it. `state` is
-    what it makes of the cluster by itself.
+    """One fault: `what` was seen, and what to `do` about it. `state` is the cluster's state if this
+    were the only fault.
     """
 
     what: str
@@ -46,8 +46,8 @@ class Down:
 
 @dataclass(frozen=True)
 class Restarted:
-    """Processes that were restarted: how that looks and what to do, the most `times`, and how many
-    seconds `ago` the last was.
+    """A report of restarts: `times` is the highest count among the processes, and `ago` the seconds
+    since the last restart.
     """
 
     what: str
@@ -57,11 +57,11 @@ class Restarted:
 
 
 class Explain:
-    """Looks at one service on one host; None is a good answer.
+    """Diagnoses one service on one host. A method returns None if the service is healthy.
 
-    `bare` are the machines without anything of Standfast, `gone` those that answer to nothing,
-    `removed` those that are no part of the cluster any more, or not yet; `away` all of them: what
-    should run there needs no sentence of its own.
+    `bare` lists the machines without Standfast, `gone` those that answer nothing, and `removed`
+    those that have left the cluster or not yet joined it. `away` is the union of the three: the
+    services of these machines need no cause of their own.
     """
 
     def __init__(self, cluster: Cluster, seen: Snapshot, steps: Steps) -> None:
@@ -75,7 +75,7 @@ class Explain:
         self.led = bool(leading(seen.voters))
 
     def broker(self, name: str) -> Down | None:
-        """A host's broker answers, is registered and knows all others that are."""
+        """Say why a host's broker is silent, unregistered or unaware of a live broker; or None."""
         broker = self.seen.broker(name)
         if broker.complaint:
             return self._service(name, "kafka", "kafka.service", _silence(broker.complaint))
@@ -90,22 +90,22 @@ class Explain:
         return None
 
     def voter(self, name: str) -> Down | None:
-        """A machine's voter serves; without a quorum, it answers."""
+        """Say why a voter does not serve, or None. Without a quorum it need only answer."""
         voter = self.seen.voter(name)
         if voter.state or (not voter.complaint and not self.led):
-            return None  # without a leader it looks for one: what is missing are the others
+            return None  # it is looking for a leader: the fault is with the missing voters
         why = _silence(voter.complaint) if voter.complaint else "serves nobody"
         return self._service(name, "zookeeper", "zookeeper.service", why)
 
     def unit(self, name: str, service: str, unit: str) -> Down | None:
-        """A unit is active, as systemd sees it."""
+        """Say why a unit is not active; None if it is, or if the machine was not seen."""
         machine = self.seen.machines.get(name)
         if machine is None or machine.runs(unit):
             return None
         return self._service(name, service, unit, "does not run")
 
     def restarted(self, names: Iterable[str], service: str, unit: str) -> Restarted | None:
-        """Processes that run, and were restarted more than once until just now."""
+        """Report processes that were restarted more than once, last within NEW seconds."""
         shown = {name: process(self.seen.machines[name], unit) for name in names}
         new = {n: p.uptime for n, p in shown.items() if p.uptime is not None and p.uptime < NEW}
         hosts = [name for name in new if shown[name].restarts > 1]
@@ -118,7 +118,7 @@ class Explain:
     def together(
         self, service: str, names: Iterable[str], look: Callable[[str], Down | None]
     ) -> list[Cause]:
-        """One cause for all hosts that have the same trouble."""
+        """Return one cause for each group of hosts on which `look` finds the same trouble."""
         same: dict[Down, list[str]] = {}
         for name in names:
             if (down := look(name)) is not None:
@@ -173,7 +173,7 @@ def serves(seen: Snapshot) -> bool:
 
 
 def unreached(cluster: Cluster) -> str:
-    """What is wrong with a controller that has SSH alone."""
+    """Return the complaint about a controller that reaches the machines by SSH only."""
     ports = cluster.ports
     return (
         f"this controller reaches neither Kafka ({ports.kafka}) nor ZooKeeper ({ports.zookeeper})"
@@ -181,13 +181,13 @@ def unreached(cluster: Cluster) -> str:
 
 
 def open_ports(cluster: Cluster) -> str:
-    """What to do about it."""
+    """Return the remedy for a controller that reaches neither Kafka nor ZooKeeper."""
     return f"open ports {cluster.ports.kafka} and {cluster.ports.zookeeper} from here to every host"
 
 
 def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """The hosts without a vote and without a copy of anything, whose brokers neither run nor will
-    after a boot: `fab remove` leaves one so, and `fab add` finds one so.
+    """Return the hosts with no voter, no replica, and a broker that neither runs nor is enabled. A
+    host is in this state after `fab remove` and before `fab add`.
     """
     if seen.registry.complaint or seen.topics.complaint or not seen.topics.topics:
         return []
@@ -203,7 +203,7 @@ def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 
 def never_deployed(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """The machines that were looked at, and have nothing of Standfast."""
+    """Return the machines that answered, and have nothing of Standfast installed."""
     bare = {name for name, why in seen.unasked.items() if why == BARE}
     bare |= {n for n, m in seen.machines.items() if not any(s.installed for s in m.sets.values())}
     return [name for name in cluster.nodes if name in bare]

@@ -1,4 +1,4 @@
-"""What is not as it should be in a cluster, and costs it no redundancy."""
+"""Find the faults that cost a cluster no redundancy: the notes of `fab status`."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from cluster.status.explain import Cause, Explain, Missing, Steps, open_ports, s
 from cluster.status.overview import disk_view, last_roll
 from cluster.words import listed
 
-TOLD = 3600.0  # seconds for which an alarm is mentioned, though it may be over
-SHOWN = 160  # characters of its sentence
-# What is missed on a host while one of them does not run there.
+TOLD = 3600.0  # seconds for which an alarm is mentioned, even if it is over
+SHOWN = 160  # characters shown of an alarm's sentence
+# What a host loses while each aide does not run there.
 MISSED = {
     "probe": "what hangs there is not restarted",
     "alert": "its alarms reach nobody",
@@ -29,7 +29,7 @@ MISSED = {
 
 
 def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) -> list[Cause]:
-    """All of them; cluster.status.stored tells of the consumers."""
+    """Return every note, except those on consumers, which cluster.status.stored makes."""
     return [
         *reach(cluster, seen),
         *removed(explain),
@@ -47,7 +47,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
 
 
 def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
-    """A controller that reaches the machines by SSH alone: the status has what it needs."""
+    """Note that the controller has SSH only, so that a host asked the servers in its place."""
     if not seen.by or not serves(seen):
         return []
     what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
@@ -55,7 +55,7 @@ def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
 
 
 def securing(seen: Snapshot) -> list[Cause]:
-    """A move to TLS that has not ended."""
+    """Note a move to TLS that has not finished."""
     moves = [move for machine in seen.machines.values() if (move := stages.noted(machine))]
     if not moves:
         return []
@@ -66,14 +66,14 @@ def securing(seen: Snapshot) -> list[Cause]:
 
 
 def removed(explain: Explain) -> list[Cause]:
-    """Hosts that the inventory still names, or names already."""
+    """Note the hosts that the inventory names, though they were removed or not yet added."""
     do = "take it out of the inventory, then make deploy and fab roll; or fab add {}"
     what = "{} is no part of the cluster: it was removed, or not added yet"
     return [Cause(what.format(name), do.format(name), "full") for name in explain.removed]
 
 
 def supervision(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Aides that do not run, and servers that die again and again."""
+    """Note aides that do not run, and services that restart repeatedly."""
     here = [n for n in cluster.nodes if n in seen.machines and n not in explain.away]
     found = [
         Cause(f"{c.what}: {MISSED[aide]}", c.do, "full")
@@ -86,7 +86,7 @@ def supervision(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Caus
     ]
     for service in cluster.services:
         if service in cluster.consumers:
-            continue  # cluster.status.stored tells of them
+            continue  # cluster.status.stored reports on consumers
         names = [name for name in here if service in cluster.units(name)]
         if often := explain.restarted(names, service, UNITS[service]):
             found.append(Cause(often.what, often.do, "full"))
@@ -94,7 +94,7 @@ def supervision(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Caus
 
 
 def disks(cluster: Cluster, seen: Snapshot) -> list[Cause]:
-    """Disks that do not hold what is promised; cluster.status.causes says which are full soon."""
+    """Note disks that will fill up. cluster.status.causes reports those that are full soon."""
     full = {}
     for name in cluster.hosts:
         machine = seen.machines.get(name)
@@ -111,7 +111,7 @@ def disks(cluster: Cluster, seen: Snapshot) -> list[Cause]:
 
 
 def limits(cluster: Cluster, seen: Snapshot) -> list[Cause]:
-    """Limits that hold up copies, and that nothing which moves needs any more."""
+    """Note replication throttles that no running reassignment needs any more."""
     if not (topics := forgotten(seen.topics)):
         return []
     what = f"how fast copies are filled is still limited: {listed(topics)}"
@@ -119,7 +119,7 @@ def limits(cluster: Cluster, seen: Snapshot) -> list[Cause]:
 
 
 def put_aside(seen: Snapshot) -> list[Cause]:
-    """Damaged data and copies that nobody needs any more."""
+    """Note data that was put aside on the machines: damaged data, and copies no longer needed."""
     there = {name: found for name, m in seen.machines.items() if (found := aside(m))}
     if not there:
         return []
@@ -132,7 +132,7 @@ def put_aside(seen: Snapshot) -> list[Cause]:
 
 
 def upgraded(seen: Snapshot) -> list[Cause]:
-    """An upgrade of Kafka that is not ended."""
+    """Note an upgrade of Kafka that has not finished."""
     if not (what := upgrade.stands(seen.machines.values())):
         return []
     do = f"when all is well, leave {PROTOCOL} out of the inventory; make deploy, fab roll"
@@ -140,7 +140,7 @@ def upgraded(seen: Snapshot) -> list[Cause]:
 
 
 def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
-    """What is staged and not live, and what is not even staged."""
+    """Note sets that are not staged, staged but not live, or live but not yet seen healthy."""
     found = []
     if missing:  # first: a roll would refuse
         what = f"the inventory asks for other files than are staged: {by_service(missing)}"
@@ -160,8 +160,8 @@ def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
 
 
 def alarms(cluster: Cluster, seen: Snapshot) -> list[Cause]:
-    """The alarms of the last hour, one of each cause, the newest first. Where one is over on some
-    machines, those are named on which it is not.
+    """Note the alarms of the last hour, one per cause, the newest first. If an alarm is over on
+    some machines only, the note names the machines on which it still holds.
     """
     causes: dict[str, list[tuple[AlarmSeen, str]]] = {}
     for name in cluster.nodes:
@@ -188,7 +188,7 @@ def _ago(seconds: float) -> str:
 
 
 def by_service(keys: Iterable[tuple[str, str]]) -> str:
-    """Services of hosts: "kafka on kafka1 and kafka2, probe on kafka1"."""
+    """Format (host, service) pairs: "kafka on kafka1 and kafka2, probe on kafka1"."""
     hosts: dict[str, list[str]] = {}
     for host, service in keys:
         hosts.setdefault(service, []).append(host)

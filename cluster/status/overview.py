@@ -26,9 +26,9 @@ DEAD_LETTERS = re.compile(r"(\d+) dead letters")  # in a collector's own line
 
 @dataclass(frozen=True)
 class Process:
-    """A service's process. `state` is systemd's (active, inactive, failed …), "" where it is not
-    installed; `uptime` in seconds, None where it does not run; `restarts` those by systemd since
-    it was last started by hand; `stale`: it does not run on what is staged; `said`: its own line.
+    """A service's process. `state` is systemd's (active, failed …), or "" if it is not installed.
+    `uptime` is in seconds, or None if it does not run. `restarts` counts systemd's since the last
+    manual start. `stale` means it does not run the staged set. `said` is its status line.
     """
 
     unit: str
@@ -41,9 +41,9 @@ class Process:
 
 @dataclass(frozen=True)
 class Disk:
-    """A broker's disk, in bytes. `days_left` until it is full at `bytes_per_day`, which is the
-    greater of what is promised and what was written (`rate` says which); None where it never is:
-    retention deletes before.
+    """A broker's disk, in bytes. `bytes_per_day` is the greater of the promised and the written
+    rate; `rate` says which. `days_left` is the time until the disk is full, or None if retention
+    deletes soon enough.
     """
 
     size: int
@@ -54,7 +54,7 @@ class Disk:
 
     @property
     def soon(self) -> bool:
-        """Whether it is full within a day, or nearly is."""
+        """Whether the disk will be full within a day, or is nearly full now."""
         within = self.days_left is not None and self.days_left < 1
         return within or nearly_full(self.free, self.size)
 
@@ -64,14 +64,14 @@ class HostView:
     """A machine's column in `fab status`. The fields after `broker` are set for hosts alone."""
 
     address: str
-    unasked: str  # why it could not be looked at over SSH; "" where it was
+    unasked: str  # why the machine did not answer over SSH; "" if it did
     zookeeper: str | None  # "leader", "follower", "" (serves nobody); None: no answer, or no voter
     voter: bool = True
     broker: bool = False
     registered: bool | None = None
     controller: bool | None = None
     leads: int | None = None  # partitions
-    in_sync: int | None = None  # replicas, of those that are `hosted`
+    in_sync: int | None = None  # how many of the `hosted` replicas are in sync
     hosted: int | None = None
     disk: Disk | None = None
     processes: Mapping[str, Process] = field(default_factory=dict)
@@ -81,13 +81,13 @@ class HostView:
 class Lag:
     """How far a consumer group is behind.
 
-    `records` is None where that is unknown: `complaint` says why, or else the group is a script
-    that keeps its positions elsewhere.
+    `records` is None if the lag is unknown. Then `complaint` says why, or else the group is a
+    script that keeps its offsets outside Kafka.
     """
 
     records: int | None
     seconds: float | None  # since the oldest of these records was stored
-    partitions: int = 0  # how many are left out of `records`, since their end is unknown
+    partitions: int = 0  # partitions left out of `records`, since their end offset is unknown
     complaint: str = ""
     dead_letters: int = 0  # put aside by its running processes since their start
 
@@ -106,7 +106,7 @@ class LastRoll:
 
 @dataclass(frozen=True)
 class Overview:
-    """All of it; hosts and groups by name."""
+    """The whole overview: hosts and consumer groups by name, and the last roll."""
 
     hosts: Mapping[str, HostView]
     groups: Mapping[str, Lag]
@@ -116,7 +116,7 @@ class Overview:
 def overview(
     cluster: Cluster, seen: Snapshot, steps: Mapping[tuple[str, str], Due] | None = None
 ) -> Overview:
-    """What was seen; `steps` is what a roll has to do."""
+    """Build the overview from a snapshot. `steps` is what a roll has to do."""
     stale = {key for key, step in (steps or {}).items() if step.kind != "confirm"}
     return Overview(
         {name: _host(cluster, node, seen, stale) for name, node in cluster.nodes.items()},
@@ -157,7 +157,7 @@ def _host(cluster: Cluster, node: Node, seen: Snapshot, stale: set[tuple[str, st
 
 
 def process(machine: MachineSeen, unit: str, stale: bool = False) -> Process:
-    """A unit's process."""
+    """Describe a unit's process from what systemd reported."""
     shown = machine.units.get(unit, {})
     state = shown.get("ActiveState", "") if shown.get("LoadState") == "loaded" else ""
     began = shown.get("ActiveEnterTimestampMonotonic", "")
@@ -170,13 +170,13 @@ def process(machine: MachineSeen, unit: str, stale: bool = False) -> Process:
 
 
 def disk_view(cluster: Cluster, machine: MachineSeen) -> Disk | None:
-    """The broker's disk of a machine; None where there is none."""
+    """Describe a machine's broker disk; None if it has none."""
     here = machine.disks.get(DATA)
     if here is None:
         return None
     wanted = demand(cluster)
     rate = max(wanted.per_day, here.recent)
-    # Retention deletes before it is full, where all the days that are kept have room.
+    # If all retained days fit, retention deletes before the disk is full.
     fits = here.free + here.used >= rate * wanted.days
     left = math.inf if fits else disk.days_left(here.free, rate)
     return Disk(
@@ -189,7 +189,7 @@ def disk_view(cluster: Cluster, machine: MachineSeen) -> Disk | None:
 
 
 def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
-    """How far the consumer `name` is behind."""
+    """Return the lag of the consumer `name`."""
     group = seen.group(name)
     if group.complaint:
         return Lag(None, None, complaint=group.complaint)
@@ -200,7 +200,7 @@ def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
     for topic in topics:
         ends, there = seen.ends.get(topic, {}), seen.topics.topics.get(topic)
         for partition, end in ends.items():
-            # A position that was never committed is the log's start, as auto.offset.reset says.
+            # Without a committed offset, a group begins at the log's start (auto.offset.reset).
             records += max(0, end - group.committed.get(topic, {}).get(partition, 0))
         unknown += max(0, len(there.partitions) - len(ends)) if there else 0
     if records and isinstance(consumer, Script) and not any(group.committed.values()):
@@ -214,7 +214,7 @@ def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
 
 
 def last_roll(machines: Iterable[MachineSeen]) -> LastRoll | None:
-    """The latest roll of all journals; what makes no sense is passed over."""
+    """Return the latest roll in the machines' journals, or None. Skip malformed entries."""
     entries: list[Mapping[str, Any]] = [
         entry
         for machine in machines
@@ -227,7 +227,7 @@ def last_roll(machines: Iterable[MachineSeen]) -> LastRoll | None:
     mine: Sequence[Mapping[str, Any]] = sorted(
         (e for e in entries if e["roll"] == newest), key=lambda e: e["at"]
     )
-    # A host that was away when it ended does not know that.
+    # A host that was away when the roll ended has no entry for the end.
     final = next((e for e in reversed(mine) if e.get("event") in ENDS), mine[-1])
     return LastRoll(
         str(newest),

@@ -1,8 +1,8 @@
 """Whether what is written is stored as well: the consumers, and how far they are behind.
 
-A consumer that is down while others take over costs nothing. One that runs nowhere, crashes again
-and again, waits for its sink or is late does: records lie in the log alone, and the cluster is not
-full.
+A consumer that is down on one host costs nothing while other hosts take over. The cluster is not
+"full" if a consumer runs nowhere, keeps crashing, waits for its sink or is late: records are then
+in the log only.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from cluster.words import listed, places
 LATE = 60.0  # seconds that a record may wait before a consumer is called late
 FULL: State = "full"
 DEGRADED: State = "degraded"
-OFTEN, STEADY = 3, 30.0  # restarts, and seconds since the last: it crashes again and again
+OFTEN, STEADY = 3, 30.0  # a crash loop: this many restarts, the last within these seconds
 
 
 def consumers(cluster: Cluster, seen: Snapshot, explain: Explain) -> dict[str, list[Cause]]:
-    """What is to be said of each, by name; "degraded" is what keeps records from being stored."""
+    """Return each consumer's causes, by name. A "degraded" cause keeps records unstored."""
     return {name: _consumer(cluster, seen, explain, name) for name in cluster.consumers}
 
 
@@ -48,7 +48,7 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
 
 
 def _kept(name: str, unit: str, said: Mapping[str, str], behind: Lag) -> list[Cause]:
-    """What a collector says of records that it cannot store; `said` are its own lines by host."""
+    """Find records that a collector says it cannot store. `said` has its status line by host."""
     found = []
     if still := [host for host, line in said.items() if "stand still" in line]:
         what = f"{name} on {listed(still)} has records that nobody takes: their partitions wait"

@@ -6,8 +6,8 @@
     last stand  the only copy that lives takes writes alone, min ISR lowered to 1
     down        something cannot be written
 
-Pure. What could not be asked counts as lost: nothing is called full because nobody looked. A
-consumer that is down while others take over, or a process that is stale, is said and costs nothing.
+Pure. Anything that could not be asked counts as lost, so missing data never yields "full". A stale
+process, or a consumer that is down while others take over, is reported but costs nothing.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Verdict:
 
     @property
     def headline(self) -> str:
-        """The verdict itself."""
+        """The state and its sentence."""
         return f"{self.state}: {self.sentence}"
 
     @property
@@ -64,8 +64,8 @@ class Verdict:
 
 
 def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) -> Verdict:
-    """The verdict on what was seen. `steps` is what a roll has to do (cluster.roll.due), `missing`
-    what a deploy has to stage; both empty where nobody knows.
+    """Judge a snapshot. `steps` is what a roll has to do (cluster.roll.due), and `missing` what a
+    deploy has to stage. Both are empty if they are unknown.
     """
     explain, writes = Explain(cluster, seen, steps), Writes(cluster, seen)
     if explain.bare and not seen.machines.keys() - set(explain.bare) and not serves(seen):
@@ -87,7 +87,7 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
         return Verdict("down", f"{writes.stopped}{rest}", found)
     if ends := [cause.what for cause in lost if cause.state == "down"]:
         return Verdict("down", ends[0], found)
-    # The first line must not sound as if what is written were stored as well, where it is not.
+    # The first line must not suggest that records are stored while a consumer lags.
     late = [name for name, of in read.items() if any(cause.state != "full" for cause in of)]
     behind = f"{listed(late)} {'do' if len(late) > 1 else 'does'} not keep up" if late else ""
     if writes.stand:

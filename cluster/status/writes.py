@@ -1,4 +1,4 @@
-"""What can be written to a cluster's partitions now, and how a sentence names them."""
+"""Find which partitions take writes now, and describe the others in a sentence."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from cluster.words import Places, listed, places
 
 
 class Writes:
-    """What can be written, and by whom.
+    """Which partitions take writes, and on which brokers.
 
-    `known` says whether a broker told of the partitions, and `all` counts them. Three kinds take no
-    write now: `leaderless`, `silent` (their leader does not answer) and `short` (too few replicas
-    are in sync). `never` are those with fewer replicas than a write needs, whoever lives.
-    `lowered` are the topics whose min ISR is below what it should be, and `single` their partitions
-    of which one copy lives. `live` has the ids of the brokers that take part. `alone` is the host
-    where there is only one, and otherwise "".
+    `known` says whether a broker reported the partitions, and `all` counts them. Three kinds take
+    no write now: `leaderless`, `silent` (their leader does not answer) and `short` (too few in-sync
+    replicas). The partitions in `never` have fewer replicas than their min ISR.
+
+    `lowered` lists the topics whose min ISR is too low, and `single` their partitions with one live
+    replica. `live` has the ids of the live brokers. `alone` names the host of the only live broker,
+    and is otherwise "".
     """
 
     def __init__(self, cluster: Cluster, seen: Snapshot) -> None:
@@ -35,7 +36,7 @@ class Writes:
         self.lowered: list[str] = []
         self.single: Places = {}
         self.all = sum(len(t.partitions) for t in seen.topics.topics.values())
-        # The guardians' record names those as well that the inventory does not.
+        # The guardians' note also names topics that the inventory does not.
         stands = [seen.registry.last_stand, *(m.last_stand for m in seen.machines.values())]
         noted = {topic for stand in stands if stand for topic in stand.topics}
         for topic in seen.topics.topics.values():
@@ -52,7 +53,7 @@ class Writes:
             if p.leader not in self.live:
                 self.leaderless.setdefault(topic.name, []).append(number)
             elif p.leader not in self.answering:
-                # Registered still: its session is not over yet, or it hangs.
+                # The leader is still registered: its session has not expired, or it hangs.
                 self.silent.setdefault(topic.name, []).append(number)
             elif len(p.replicas) < least:
                 self.never.setdefault(topic.name, []).append(number)
@@ -85,8 +86,8 @@ class Writes:
 
 
 def lives(cluster: Cluster, seen: Snapshot, name: str) -> bool:
-    """Whether the broker of a host takes part: ZooKeeper says so; where nobody can ask it, the
-    broker itself.
+    """Whether a host's broker is registered in ZooKeeper or, if ZooKeeper cannot be asked, whether
+    the broker answers.
     """
     if not seen.registry.complaint:
         return cluster.hosts[name].broker_id in seen.registry.brokers
@@ -94,7 +95,7 @@ def lives(cluster: Cluster, seen: Snapshot, name: str) -> bool:
 
 
 def expected_min_isr(cluster: Cluster, topic: str) -> int | None:
-    """What the inventory says; None for a topic that it does not name."""
+    """Return the min ISR that a topic should have; None if it is neither declared nor internal."""
     if declared := cluster.all_topics.get(topic):
         return int(topic_values(cluster, declared)["min.insync.replicas"])
     return INTERNAL_MIN_ISR if topic.startswith("__") else None
