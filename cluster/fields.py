@@ -1,7 +1,7 @@
-"""What people write into an inventory: each value and file, read as what it means, or refused.
+"""The types of an inventory's values: each parses a value or a file, or refuses it.
 
-The types below are those of cluster.model's entries. cluster.inventory.fit holds an entry against
-them. An entry that the code makes itself is not checked.
+cluster.model's entries use these types, and cluster.inventory.fit validates an entry against them.
+An entry that the code makes itself is not checked.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ _asking = threading.Lock()
 
 
 def read(path: Path, most: int = MOST) -> str:
-    """The text of a file. Raises OSError, also where it is none (a device, a pipe) or larger than
-    `most` bytes, and UnicodeDecodeError.
+    """Return a file's text. Raises UnicodeDecodeError, or OSError, also for a device, a pipe or a
+    file of more than `most` bytes.
     """
     if path.exists() and not path.is_file() and not path.is_dir():
         raise OSError(errno.EINVAL, "it is a device or a pipe")
@@ -51,7 +51,7 @@ def read(path: Path, most: int = MOST) -> str:
 
 
 def secret(command: tuple[str, ...], key: str, what: str) -> str:
-    """What a command prints that the inventory names under `key`; `what` names it for an error.
+    """Return the output of the inventory's command under `key`; `what` names it in errors.
 
     The command runs once in a process, however many threads ask. Raises OSError.
     """
@@ -73,9 +73,9 @@ def printed(command: tuple[str, ...], key: str, what: str) -> str:
 
 
 def password(path: Path, key: str, user: str, decrypt: tuple[str, ...] = ()) -> str:
-    """The password of `user` in a file that the inventory names under `key`. The command `decrypt`
-    gets the file as its last argument, and prints it. Raises OSError, with a sentence, where it is
-    missing, or holds something else than one line.
+    """Return the password of `user` from the file that the inventory names under `key`. The command
+    `decrypt` gets the file as its last argument, and prints the password. Raises OSError if the
+    file is missing, or does not hold exactly one line.
     """
     place = f"{key}: {path}"
     text = secret((*decrypt, str(path)), place, "password") if decrypt else ""
@@ -122,7 +122,7 @@ def _address(text: str) -> str:
 
 
 def _checksum(text: str) -> str:
-    """As Apache writes it: in groups, and in capitals."""
+    """Normalise a checksum, which Apache writes in groups and in capitals."""
     digits = "".join(text.split()).lower()
     if not re.fullmatch(r"[0-9a-f]{64}|[0-9a-f]{128}", digits):
         raise ValueError("must be a file's SHA-256 or SHA-512, 64 or 128 hexadecimal digits")
@@ -130,7 +130,7 @@ def _checksum(text: str) -> str:
 
 
 def _network(text: str) -> str:
-    """A network or an address, as it is written shortest: 10.0.0.1/32 is 10.0.0.1."""
+    """Return a network or an address in its shortest form: 10.0.0.1/32 is 10.0.0.1."""
     try:
         network = ipaddress.ip_network(text)
     except ValueError as error:
@@ -140,7 +140,7 @@ def _network(text: str) -> str:
 
 
 def _doors(value: object) -> object:
-    """Ports are names in YAML: each must be one, and its protocol be known."""
+    """Check that each key is a port, with a known protocol or none: 9100, 161/udp."""
     for name in value if isinstance(value, Mapping) else ():
         port, _, protocol = str(name).partition("/")
         if not (port.isdecimal() and 0 < int(port) < 65536 and protocol in ("", "tcp", "udp")):
@@ -283,7 +283,7 @@ Rate = Annotated[Size, Field(ge=LEAST_BARE)]  # bytes a second; one record may h
 
 @with_config(ConfigDict(strict=True, extra="forbid"))
 class Quota(TypedDict, total=False):
-    """What each broker gives an application at most; `requests` is percent of a thread's time."""
+    """An application's limits on each broker; `requests` is in percent of a thread's time."""
 
     writes: Rate
     reads: Rate

@@ -1,4 +1,4 @@
-"""A cluster as the inventory describes it, after every check: what all the rest works with.
+"""The model of a cluster: the checked inventory, which all other code works with.
 
 Over 300 lines: it is the one list of all that an inventory may say.
 """
@@ -24,7 +24,7 @@ UNITS = {
     "guardian": "standfast-guardian.service",
     "metrics": "standfast-metrics.service",
 }
-WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # those that a witness has as well
+WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
 AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
 
 # Each field's type below says what an inventory may have there (cluster/fields.py).
@@ -55,8 +55,8 @@ class Promise:
 
 @dataclass(frozen=True)
 class Ports:
-    """TCP ports, the same on every machine. At `kafka_passwords` the brokers listen where an
-    application has one. The JMX agents listen on loopback alone.
+    """TCP ports, the same on every machine. The brokers listen at `kafka_passwords` only if an
+    application has a password. The JMX agents listen on loopback only.
     """
 
     kafka: fields.Port = 9092
@@ -85,9 +85,9 @@ class Firewall:
 
 @dataclass(frozen=True)
 class Host:
-    """A machine with a broker, and with a ZooKeeper voter where `zookeeper_id` is not 0; `disk` in
-    bytes, None for the promise's; `fence` the command that switches it off, () where there is none;
-    `rack` what dies together with it, "" where the inventory names no racks.
+    """A machine with a broker, and with a ZooKeeper voter if `zookeeper_id` is not 0. `disk` is in
+    bytes (None: the promise's). `fence` is the command that switches it off, or (). `rack` names
+    the machines that fail together, or is "".
     """
 
     name: str
@@ -134,8 +134,8 @@ class Monitor:
 
 @dataclass(frozen=True)
 class Metrics:
-    """`jmx`: whether brokers and voters have Prometheus' agent. `runbook` is where people read
-    docs/runbook.md, "" for the first monitor's.
+    """`jmx` says whether brokers and voters run Prometheus' agent. `runbook` is the URL of
+    docs/runbook.md, or "" for the first monitor's copy.
     """
 
     jmx: bool = True
@@ -144,8 +144,8 @@ class Metrics:
 
 @dataclass(frozen=True)
 class Server:
-    """Kafka or ZooKeeper: the JVM's heap ("384M"), the archive and its SHA-256 or SHA-512 ("" for
-    one of ours), what the inventory overrides.
+    """Kafka or ZooKeeper: the JVM's heap ("384M"), the archive, its SHA-256 or SHA-512 ("" if `make
+    dist` built it), and the settings that the inventory overrides.
     """
 
     heap: fields.Heap
@@ -177,14 +177,14 @@ class SqliteSink:
     on_each_host: ClassVar[bool] = True
 
     def logins(self) -> list[tuple[str, ...]]:
-        """None: it is a file."""
+        """Return no logins: the sink is a file."""
         return []
 
 
 @dataclass(frozen=True)
 class PostgresqlSink:
-    """A PostgreSQL that somebody runs; the password lies in a file on the controller. `decrypt` is
-    the command that prints what the file holds, () where it is not encrypted.
+    """An external PostgreSQL. Its password is in a file on the controller. `decrypt` is the command
+    that prints the file's content, or () if the file is not encrypted.
     """
 
     name: str
@@ -203,8 +203,8 @@ class PostgresqlSink:
         return [(host, *login) for host in self.host.split(",")]
 
     def password(self) -> str:
-        """The password. Raises OSError, with a sentence, where its file is missing, or holds
-        something else than one line.
+        """Return the password. Raises OSError if its file is missing, or does not hold exactly one
+        line.
         """
         place = f"sinks.{self.name}.password_file"
         return fields.password(self.password_file, place, self.user, self.decrypt)
@@ -242,11 +242,10 @@ class Script:
 
 @dataclass(frozen=True)
 class Application:
-    """A program of the user's own, on a machine that is none of the cluster's. It `reads` its
-    topics as `group`, by default one of its own name. `transactional` is what its transactional ids
-    begin with, "" where it has none. `quota`, as a script's, changes what each broker gives it at
-    most (cluster/security/quotas.py). With a `password_file` it shows a password, no certificate;
-    `decrypt` is as a sink's.
+    """A program of the user's own, outside the cluster. It `reads` its topics as `group`, by
+    default its own name. `transactional` is the prefix of its transactional ids, or "". `quota`
+    overrides its limits on each broker (cluster/security/quotas.py). With a `password_file` it
+    authenticates by password instead of by certificate; `decrypt` works as for a sink.
     """
 
     name: str
@@ -261,8 +260,8 @@ class Application:
 
 @dataclass(frozen=True)
 class Alert:
-    """Who is told of an alarm: a program on each machine with its arguments, or a web address;
-    neither: nobody.
+    """Who is told of an alarm: a program (with arguments) on each machine, or a webhook. If neither
+    is set, nobody is told.
     """
 
     command: fields.Words = ()
@@ -271,12 +270,12 @@ class Alert:
 
 @dataclass(frozen=True)
 class Security:
-    """Every connection is TLS, and certificates say who is who. `authority` is the folder, on the
-    controller, of the authorities that sign them; `passphrase` the command that prints what their
-    keys are encrypted with, () where it lies in a file beside them. `revoked` are the names in
-    certificates of applications that may do nothing any more. `sign` is the command that signs for
-    an authority whose key is not in the folder. `native_crypto`: the servers encrypt with a native
-    library, not with Java's own code.
+    """TLS on every connection, with certificates as identities. `authority` is the controller's
+    folder of the signing authorities. `passphrase` is the command that prints their keys'
+    passphrase, or () if that is in a file beside them. `revoked` lists the certificate names of
+    applications that are denied everything. `sign` is the command that signs for an authority whose
+    key is not in the folder. With `native_crypto` the servers encrypt with a native library instead
+    of Java's own code.
     """
 
     authority: Annotated[
@@ -365,7 +364,7 @@ class Cluster:
 
     @property
     def stage(self) -> Stage:
-        """How far it is between plaintext and TLS."""
+        """The cluster's stage between plaintext and TLS."""
         if self.securing:
             return self.securing.stage
         return Stage.SECURE if self.security else Stage.PLAINTEXT
@@ -382,11 +381,11 @@ class Cluster:
 
     @property
     def nodes(self) -> dict[str, Node]:
-        """Hosts and witnesses, in the inventory's order: what a service of the cluster runs on."""
+        """Hosts and witnesses, in the inventory's order: the machines that run the services."""
         return {**self.hosts, **self.witnesses}
 
     def there(self, machines: Mapping[str, T]) -> dict[str, T]:
-        """Those of the machines, by name, that are not down for days."""
+        """Return `machines` without those that are down for days."""
         return {name: of for name, of in machines.items() if name not in self.without}
 
     @property
@@ -439,7 +438,7 @@ class Cluster:
         return [*UNITS, *self.consumers]
 
     def units(self, machine: str) -> dict[str, str]:
-        """The unit of each service of a node, in the same order; none of other machines."""
+        """Return a node's units by service, in a roll's order; {} for other machines."""
         if machine in self.witnesses:
             return {name: UNITS[name] for name in WITNESSED}
         if machine not in self.hosts:
@@ -461,7 +460,7 @@ class Cluster:
 
     @property
     def password_files(self) -> dict[str, Path]:
-        """Where the password of each application lies that shows one, by its name."""
+        """The password file of each application that has one, by the application's name."""
         every = self.applications.items()
         return {name: own.password_file for name, own in every if own.password_file}
 

@@ -1,4 +1,4 @@
-"""What is wrong with an inventory: every problem with its place, told at once."""
+"""The problems of an inventory, each with its place. All are reported at once."""
 
 from __future__ import annotations
 

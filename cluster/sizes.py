@@ -12,7 +12,7 @@ UNITS = {
 
 
 def parse_size(value: object) -> int:
-    """Bytes in "2GB" (10^9), "500GiB" (2^30) or a whole number; ValueError where it is none."""
+    """Parse "2GB" (10^9), "500GiB" (2^30) or a whole number into bytes. Raises ValueError."""
     match = re.fullmatch(r"([0-9]{1,18}(?:\.[0-9]{1,18})?)\s*([A-Za-z]*)", str(value).strip())
     if isinstance(value, bool) or not match or match[2].upper() not in UNITS:
         raise ValueError("must be a size such as 20MB or 500GiB")
@@ -23,7 +23,7 @@ def parse_size(value: object) -> int:
 
 
 def parse_heap(value: object) -> int:
-    """Bytes in a JVM's heap size, "384M" or "6G" (powers of two); ValueError where it is none."""
+    """Parse a JVM's heap size, "384M" or "6G" (powers of two), into bytes. Raises ValueError."""
     match = re.fullmatch(r"([1-9][0-9]{0,17})([MmGg])", str(value))
     if not match:
         raise ValueError("must be a whole number of M or G such as 384M")

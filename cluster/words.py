@@ -17,7 +17,7 @@ def places(found: Mapping[str, Iterable[int]], most: int = 4) -> str:
 
 
 def ranges(numbers: Iterable[int]) -> str:
-    """Numbers, runs of them as 0-5."""
+    """Format numbers, with runs as ranges: "0-5, 7"."""
     runs: list[list[int]] = []
     for number in sorted(numbers):
         if runs and runs[-1][1] == number - 1:

@@ -47,7 +47,7 @@ def line_changes(old: str, new: str) -> list[str]:
 
 
 def _different(old: str, new: str) -> tuple[str, str]:
-    """Two values without the words that both have; a long command differs in one of many."""
+    """Return two long values without the words that they share; short values stay whole."""
     was, now = old.split(), new.split()
     if min(len(was), len(now)) < SHOWN:
         return old, new
@@ -60,7 +60,7 @@ def _different(old: str, new: str) -> tuple[str, str]:
 
 
 def _settings(text: str) -> dict[str, list[str]]:
-    """Each setting's values: a name may stand more than once. Other lines stand under ""."""
+    """Return each setting's values (a name may repeat). Other lines are under the key ""."""
     found: dict[str, list[str]] = {}
     for line in text.replace("\\\n", " ").splitlines():  # a unit's command goes over many lines
         line = line.strip()

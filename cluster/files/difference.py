@@ -1,9 +1,9 @@
-"""What a running process takes without a restart: the difference of two sets of files, judged.
+"""Compare two sets of files, and decide what a running process takes without a restart.
 
 Kafka says of each broker setting whether it can be changed while the broker runs
-(cluster/settings/names/kafka-broker.json: "update"). Of those, the ones that may be set for all
-brokers are applied, one broker at a time and as that broker's own value; the ones that concern a
-listener or a key are left to a restart. Nothing else that Standfast runs rereads its files.
+(cluster/settings/names/kafka-broker.json: "update"). The cluster-wide ones are applied, one broker
+at a time and as that broker's own value. Those that concern a listener or a key need a restart. No
+other process that Standfast runs rereads its files.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ POOLS = {
 
 @dataclass(frozen=True)
 class Difference:
-    """What must happen so that a process that runs with one set of files runs as another says.
+    """What it takes to move a running process from one set of files to another.
 
-    `restart` names the files and settings that only a restart brings ("server.properties:
-    zookeeper.session.timeout.ms"); `settings` are those that a broker takes while it runs. Neither:
-    the files differ in nothing that counts.
+    `restart` names the files and settings that need a restart ("server.properties:
+    zookeeper.session.timeout.ms"). `settings` are those that a broker takes while it runs. If both
+    are empty, the files differ in nothing that counts.
     """
 
     restart: tuple[str, ...] = ()
@@ -50,7 +50,7 @@ class Difference:
 
 
 def difference(old: Mapping[str, str], new: Mapping[str, str]) -> Difference:
-    """What separates two sets of a service's files, both by name."""
+    """Compare two sets of a service's files; each maps file names to texts."""
     restart: list[str] = []
     live: dict[str, str] = {}
     for name in sorted(old.keys() | new.keys()):
@@ -82,8 +82,8 @@ def takes(setting: str, old: str | None, new: str) -> bool:
 
 
 def overrides(started: Mapping[str, str], wanted: Mapping[str, str]) -> dict[str, str]:
-    """The settings that a broker needs beside the files that it started with, to run as the files
-    `wanted` say; empty where only a restart does it.
+    """Return the dynamic settings that make a broker, started with the files `started`, run as
+    `wanted` says. The result is empty if that needs a restart.
     """
     found = difference(started, wanted)
     return {} if found.restart else dict(found.settings)
@@ -108,8 +108,8 @@ def corrections(
 
 
 def reachable(wanted: Mapping[str, str | None], there: Mapping[str, str]) -> bool:
-    """Whether a running broker takes these changes to its dynamic settings (`there`). It refuses,
-    for one, to shrink a pool of threads to a quarter in one step.
+    """Whether a running broker accepts these changes to its dynamic settings (`there`). For
+    example, it refuses to shrink a thread pool to a quarter in one step.
     """
     return all(
         value is None or name not in there or takes(name, there[name], value)
@@ -118,7 +118,7 @@ def reachable(wanted: Mapping[str, str | None], there: Mapping[str, str]) -> boo
 
 
 def properties(text: str) -> dict[str, str]:
-    """The settings of a properties file; of one that stands twice the last, as Java reads it."""
+    """Parse a properties file. If a setting appears twice the last wins, as in Java."""
     rows = [line.strip().partition("=") for line in text.splitlines()]
     return {n.strip(): v.strip() for n, equals, v in rows if equals and not n.startswith("#")}
 

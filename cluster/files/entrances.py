@@ -15,7 +15,7 @@ FAMILIES = {4: "ip", 6: "ip6"}  # as nftables calls them
 
 @dataclass(frozen=True)
 class Entrance:
-    """What one group of networks may reach: `whose` they are, for people; `ports` of `protocol`."""
+    """The `ports` of `protocol` that some networks may reach; `whose` labels them for people."""
 
     whose: str
     networks: tuple[str, ...]
@@ -24,8 +24,8 @@ class Entrance:
 
     @property
     def families(self) -> Mapping[str, Sequence[str]]:
-        """The networks by nftables' name for their family. None lies inside another: it refuses
-        such.
+        """The networks by nftables' name for their family. A network inside another is dropped,
+        because nftables refuses overlaps.
         """
         found: dict[str, list[str]] = {}
         every = {ipaddress.ip_network(text) for text in self.networks}
@@ -50,8 +50,8 @@ def _inside(
 
 
 def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
-    """Every way in, the same on each node: a port that nobody listens on harms nobody, and a
-    voter may come to a machine, or leave it, while others still ask for it there.
+    """Return the entrances, which are the same on each node. An open port without a listener is
+    harmless, and a voter may join or leave a machine while others still look for it there.
     """
     ports = cluster.ports
     asked = (*cluster.kafka_ports, ports.zookeeper)
@@ -87,8 +87,8 @@ def of_monitor(cluster: Cluster, wall: Firewall, monitor: Monitor) -> list[Entra
 
 
 def listens(cluster: Cluster, monitor: Monitor) -> str:
-    """The address of a monitor's page and Prometheus. They ask nobody who they are: without a
-    firewall they are reached over SSH alone.
+    """Return the address of a monitor's page and Prometheus. Neither authenticates its clients, so
+    without a firewall they listen on loopback, to be reached over SSH.
     """
     return monitor.address if cluster.firewall else LOOPBACK
 

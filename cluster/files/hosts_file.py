@@ -10,11 +10,11 @@ END = "# Standfast: end"
 
 
 def with_machines(text: str, addresses: Mapping[str, str]) -> str:
-    """`text` with one block that names every machine, in place of an older block.
+    """Return `text` with one block that names every machine, in place of any older block.
 
-    Their names are taken off all other lines, which would win over the block; what else stands
-    there stays. Debian has 127.0.1.1 for a host's own names: a server that looks itself up there
-    binds where no other host reaches it, so they get the host's address.
+    The machines' names are removed from all other lines, which would win over the block; other
+    names stay. Debian maps a host's own names to 127.0.1.1, so a server that looks itself up would
+    bind where no other host reaches it. Those names therefore get the host's address.
     """
     lines = re.sub(rf"{BEGIN}\n.*?{END}\n", "", text, flags=re.DOTALL).splitlines()
     kept = [one for line in lines if (one := _without(line, addresses)) is not None]

@@ -1,8 +1,8 @@
-"""Reads rendered files back as the programs do that get them, and compares with what was meant.
+"""Parse rendered files as their programs would, and compare the result with what was meant.
 
-No value may become a line, a setting or an option of its own. What an inventory may say is judged
-where it is loaded; this is the last look, before a file is staged. Each function raises OSError
-with a sentence.
+No value may become a line, a setting or an option of its own. The inventory is validated when it is
+loaded; this is the last check before a file is staged. Each function raises OSError with a
+sentence.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from cluster.settings.legal import NAME
 
 
 def check(name: str, text: str, values: Mapping[str, Any]) -> None:
-    """Judge the file that the template `name` made of `values`."""
+    """Check that the `text` rendered from the template `name` says what `values` meant."""
     if name.endswith(".properties") and "log4j" not in name:
         meant = [(row.name, row.value) for row in values["settings"]]
         _same(name, _properties(text), meant)

@@ -35,7 +35,7 @@ KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to r
 @dataclass(frozen=True)
 class Artifact:
     """An archive that a host holds unpacked at `path`, without the first `strip` folders of its
-    names. `link`, where it has one, always leads to the newest. `version` is its program's.
+    names. `link`, if set, always leads to the newest version. `version` is the program's.
     """
 
     path: str
@@ -197,7 +197,7 @@ class _Renderer:
         )  # fmt: skip
 
     def firewall(self, ways: list[Entrance]) -> FileSet:
-        """No process runs on it, so it takes effect with the deploy: roles/firewall."""
+        """The firewall's set. It has no process, so a deploy makes it live (roles/firewall)."""
         links = {
             layout.FIREWALL: f"{layout.UNITS}/{layout.FIREWALL}",
             "nftables.conf": f"{layout.UNITS}/nftables.service.d/standfast.conf",
@@ -239,7 +239,7 @@ class _Renderer:
 
     def topics(self) -> FileSet:
         cluster = self.cluster
-        # Before that stage anybody could read in ZooKeeper what it takes to guess them.
+        # Before that stage anybody could read the passwords' hashes in ZooKeeper.
         passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
         found = self.set_of(
             "topics", "root", "topics.toml",
@@ -262,7 +262,7 @@ class _Renderer:
         return self.set_of(
             "probe", "standfast-probe", "probe.toml", "standfast-probe.service",
             machine=machine,
-            # Its own restarts it does not see: it counts from its first look.
+            # The probe cannot see its own restarts: it counts from its first look.
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
             zookeeper_peers=self._zookeepers(machine, own=False),
             kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
@@ -272,7 +272,7 @@ class _Renderer:
     def alert(self, machine: Machine) -> FileSet:
         user = "standfast-alert"
         found = self.set_of("alert", user, "alert.toml", "standfast-alert.service", machine=machine)
-        # A webhook's address may be all that it takes to write to it.
+        # A webhook's address may be its only credential.
         secrets = frozenset({"alert.toml"} if self.cluster.alert.webhook else ())
         return replace(found, secrets=secrets)
 
@@ -350,7 +350,7 @@ class _Renderer:
         return FileSet(name, unit, "standfast", files, _unit_link(unit), secrets)
 
 
-@cache  # each host has the same
+@cache  # the text is the same for every host
 def _agent(server: str) -> str:
     return as_yaml(agent.configuration(server))
 

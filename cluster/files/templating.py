@@ -19,14 +19,14 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @cache
 def environment() -> Environment:
-    """An unknown name is an error; a value can be put as a comment, as TOML or as YAML."""
+    """Return Jinja2's environment: unknown names are errors; filters write comments, TOML, YAML."""
     env = Environment(
         loader=FileSystemLoader(ROOT / "templates"),
         undefined=StrictUndefined,
         keep_trailing_newline=True,
     )
     env.filters["comment"] = _comment
-    # Texts, lists and numbers are the same in both.
+    # Strings, lists and numbers are the same in JSON and TOML.
     env.filters["toml"] = partial(json.dumps, ensure_ascii=False)
     env.filters["yaml"] = as_yaml
     env.filters["groupby_in_order"] = _by_section
@@ -34,11 +34,11 @@ def environment() -> Environment:
 
 
 def as_yaml(tree: object) -> str:
-    """In its own order, each value on one line."""
+    """Dump `tree` as YAML, with its keys in their own order and each value on one line."""
     return yaml.dump(tree, Dumper=yaml.CSafeDumper, sort_keys=False, width=10**6).rstrip()
 
 
-@cache  # each host's files have the same
+@cache  # every host's files have the same comments
 def _comment(text: str) -> str:
     lines = textwrap.wrap(
         " ".join(text.split()), width=98, break_long_words=False, break_on_hyphens=False

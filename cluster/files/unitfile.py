@@ -1,5 +1,5 @@
-"""Unit files: a command as systemd reads it, and the directives held against what systemd says of
-the unit (`systemctl show`).
+"""Unit files: quote a command for systemd, and compare a file's directives with the output of
+`systemctl show`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from cluster.sizes import parse_size
 
-# What systemd shows in another way than it was written, and what can be seen elsewhere.
+# Not compared: systemd shows these in another form, or they can be seen elsewhere.
 UNSEEN = {"Description", "Documentation", "WantedBy", "SystemCallFilter", "SystemCallErrorNumber"}
 SPANS = {"us": 1e-6, "ms": 1e-3, "s": 1, "sec": 1, "min": 60, "h": 3600, "d": 86400, "w": 604800}
 LISTS = {
@@ -26,8 +26,8 @@ YES = {"yes": "yes", "true": "yes", "on": "yes", "no": "no", "false": "no", "off
 
 
 def quoted(command: Sequence[str]) -> str:
-    """A command's words as a line of ExecStart: no word is a specifier (%), a variable ($), or the
-    end of the command (;). Its first must not begin with one of systemd's prefixes (+ - @ : !).
+    """Quote a command for ExecStart, so that no word acts as a specifier (%), a variable ($) or a
+    separator (;). The first word must not begin with one of systemd's prefixes (+ - @ : !).
     """
     return " ".join(word if BARE.fullmatch(word) else _quoted(word) for word in command)
 
@@ -37,7 +37,7 @@ def _quoted(word: str) -> str:
 
 
 def words(line: str) -> list[str]:
-    """The words that systemd makes of such a line; what it would replace in one is taken out."""
+    """Split an ExecStart line as systemd does, and drop what systemd would substitute."""
     found = re.findall(r'(?:"(?:\\.|[^"\\])*"|[^\s"])+', line)
     plain = [re.sub(r'\\(.)|"', lambda escape: escape[1] or "", word) for word in found]
     return [re.sub(r"([%$])(.?)", lambda w: w[1] if w[1] == w[2] else "", word) for word in plain]
@@ -60,12 +60,12 @@ def _directives(text: str) -> dict[str, list[str]]:
 
 
 def properties(text: str) -> set[str]:
-    """The properties to ask systemd for, to hold them against a unit file."""
+    """Return the properties to ask systemd for, in order to compare them with a unit file."""
     return {_property(name) for name in directives(text) if name not in UNSEEN}
 
 
 def differences(text: str, shown: Mapping[str, str]) -> list[tuple[str, str, str]]:
-    """(directive, expected, found) of whatever systemd holds in another way than the file sets it.
+    """Return (directive, expected, found) wherever systemd's value differs from the file's.
 
     `shown` maps properties to values as `systemctl show` prints them; a property that this systemd
     does not know is skipped.
@@ -91,13 +91,13 @@ def open_files(text: str) -> int | None:
 
 
 def oom_score_adjust(text: str) -> int | None:
-    """How the unit wants to be spared (negative) when memory runs out."""
+    """Return the unit's OOMScoreAdjust, or None. A negative value spares the process."""
     value = directives(text).get("OOMScoreAdjust", [""])[-1]
     return int(value) if value else None
 
 
 def seconds(span: str) -> float:
-    """A time span as systemd writes it ("1min 30s", "600", "infinity") in seconds; ValueError."""
+    """Convert systemd's time span ("1min 30s", "600", "infinity") to seconds, or ValueError."""
     if span == "infinity":
         return float("inf")
     if re.fullmatch(r"[0-9.]+", span):

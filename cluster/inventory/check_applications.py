@@ -1,4 +1,4 @@
-"""Programs of the user's own: their names, and that none is in the way of another."""
+"""Check the user's own applications: their names, and that none collides with another."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from cluster.inventory.draft import Draft
 
 
 def check_applications(d: Draft) -> None:
-    """Add to the draft's problems."""
+    """Add the applications' problems to the draft."""
     if d.applications and d.raw.get("security") is None:
         d.problem(
             "applications",

@@ -15,7 +15,7 @@ KAFKA = "kafka.settings"
 
 
 def check_together(d: Draft) -> None:
-    """Add to the draft's problems, as far as the values that belong together could be read."""
+    """Add the problems of combined settings to the draft, as far as their values could be read."""
     if d.kafka is not None and d.promise is not None and d.hosts:
         _replication(d)
         _disk(d)

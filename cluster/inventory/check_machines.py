@@ -1,4 +1,4 @@
-"""What an inventory's machines have to do with each other: names, numbers, addresses, the lab."""
+"""Check an inventory's machines against each other: names, ids, addresses, and the lab's rules."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from cluster.sizes import parse_heap
 LAB_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")  # set aside for tests (RFC 2544)
 HOST_NAME = re.compile(r"(?=.*[a-z])(?!-)[a-z0-9-]{1,63}(?<!-)(\.(?!-)[a-z0-9-]{1,63}(?<!-))*")
 LAB_HOST_NAME = re.compile(r"(?!lab$)[a-z][a-z0-9-]{0,14}")
-BUILT = "build/dist"  # where `make dist` puts the archives, of jars that are pinned one by one
-LEAST_HEAP = {"kafka": 256, "zookeeper": 64}  # MiB; with less they do not start, or soon end
-MOST_HEAP = 64  # GiB; the page cache does more with it, and a pause of the collector grows with it
+BUILT = "build/dist"  # where `make dist` puts the archives that it builds from pinned jars
+LEAST_HEAP = {"kafka": 256, "zookeeper": 64}  # MiB; with less a server does not start, or soon dies
+MOST_HEAP = 64  # GiB; beyond that the page cache uses memory better, and GC pauses grow
 K = TypeVar("K")
 
 
 def check(d: Draft) -> None:
-    """Add to the draft's problems."""
+    """Add the problems of the machines, servers, alert, references and applications."""
     _machines(d)
     _voters(d)
     _racks(d)
@@ -57,7 +57,7 @@ def _alert(d: Draft) -> None:
 
 
 def _machines(d: Draft) -> None:
-    # As written, not as shaped: a host with a wrong address may have a number that is taken too.
+    # Use the raw entries: a host with a wrong address may also have an id that is taken.
     taken: dict[str, dict[object, str]] = {"address": {}, "broker_id": {}, "zookeeper_id": {}}
     names: dict[str, str] = {}
     for path, name, entry in _entries(d):

@@ -1,4 +1,4 @@
-"""Topics, sinks and consumers: their names, and that what they refer to is there."""
+"""Check topics, sinks and consumers: their names, and that their references exist."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from cluster.settings.values import FEED
 
 TOPIC_NAME = re.compile(r"[A-Za-z0-9._-]{1,249}")
 UNIT_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
-# systemd takes some signs before a program's name for itself: + is root.
+# systemd interprets some prefixes of a program's name: + means "run as root".
 PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
 RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host", "identity",
             "kafka", "machine", "metrics", "monitoring", "operator", "packages", "postgresql",
@@ -26,7 +26,7 @@ RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgp
 
 
 def check_references(d: Draft) -> None:
-    """Add to the draft's problems."""
+    """Add the problems of topics, sinks, consumers and revoked names to the draft."""
     _topics(d)
     _sinks(d)
     for name, consumer in d.consumers.items():
@@ -44,7 +44,7 @@ def check_references(d: Draft) -> None:
 
 
 def check_name(d: Draft, name: str, path: str, why: str) -> None:
-    """Add a problem where no program may be called `name`; `why` says what takes that name."""
+    """Add a problem if `name` is invalid or reserved; `why` says what the name is used for."""
     if not UNIT_NAME.fullmatch(name):
         d.problem(
             path,
@@ -158,7 +158,7 @@ def _letter_fits(d: Draft, topics: Iterable[str], letter: str) -> None:
     try:
         size, *sizes = [record_size.set_limit(one, brokers) for one in (own, *read)]
     except ValueError:
-        return  # it is no number, and that is said of it
+        return  # not a number: another check reports that
     least = max(sizes) + record_size.ROOM
     if size < least:
         d.problem(
@@ -191,7 +191,7 @@ def _script(d: Draft, script: Script, path: str) -> None:
 
 
 def _no_text(root: Path, file: Path) -> str | None:
-    """Why a file of the inventory cannot go to the machines; None where it can."""
+    """Return why a file of the inventory cannot go to the machines, or None if it can."""
     if not (root / file).is_file():
         return "no such file in the repository"
     if not (root / file).resolve().is_relative_to(root.resolve()):

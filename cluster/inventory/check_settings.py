@@ -1,4 +1,4 @@
-"""Refuses settings that do not exist, that something else decides, or that could lose data.
+"""Refuse settings that do not exist, that another key decides, or that could lose data.
 
 A value that could lose data is refused unless `accept_risk` names it with a reason.
 """
@@ -30,7 +30,7 @@ Unsafe = dict[str, str]  # by a value's path: why it could lose data. Each needs
 
 
 def check(d: Draft) -> dict[str, str]:
-    """Add to the draft's problems. Returns the accepted risks: path to reason."""
+    """Add the settings' problems to the draft. Return the accepted risks: path to reason."""
     unsafe: Unsafe = {}
     _promise(d, unsafe)
     for name, topic in d.topics.items():
@@ -120,7 +120,7 @@ def _setting(
 
 
 def _is_named_safe(entry: Entry, value: str) -> bool:
-    """Whether a rule names the value itself: `all` for the number that acks is."""
+    """Whether the safe rule lists this very value, such as `all` for the numeric `acks`."""
     return entry.safe is not None and entry.safe.kind == "one_of" and value in entry.safe.bound
 
 
@@ -131,7 +131,7 @@ def _is_number(entry: Entry) -> bool:
 
 
 def _broken(rule: Rule, value: str, unit: int, facts: Mapping[str, object]) -> str | None:
-    """What `value` must be and why; None where it keeps the rule."""
+    """Return what `value` must be and why, or None if it obeys the rule."""
     bounds = [fill(bound, facts) for bound in rule.bound]
     number = whole(value)
     if rule.kind in NUMBERS and number is not None:
@@ -158,7 +158,7 @@ def _broken(rule: Rule, value: str, unit: int, facts: Mapping[str, object]) -> s
 
 
 def _range(kind: str, bounds: list[int]) -> tuple[float, float, list[int]]:
-    """The least and the greatest value, and those that are good beside them."""
+    """Return the least and the greatest value, and the values allowed outside that range."""
     if kind == "between":
         return bounds[0], bounds[1], bounds[2:]
     return (bounds[0], math.inf, []) if kind == "at_least" else (-math.inf, bounds[0], [])

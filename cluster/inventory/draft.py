@@ -1,4 +1,4 @@
-"""An inventory as far as it could be read: each entry as its class, or None where it cannot be."""
+"""A draft: an inventory as far as it could be read. Each invalid entry is None."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class Draft:
         self.problems.append(Problem(path, message))
 
     def fit(self, entry: type[E], raw: object, path: str, name: str | None = None) -> E | None:
-        """What stands at `path` as an `entry`; None where it cannot be, which is a problem then."""
+        """Convert `raw`, found at `path`, to an `entry`; or add problems and return None."""
         own = {} if name is None else {"name": name}
         return fit(entry, raw, path, self.problems, self.root, **own)
 
@@ -95,13 +95,13 @@ class Draft:
                 yield kind, f"{section}.{name}.settings", values(entry)
 
     def refused(self, path: str) -> bool:
-        """Whether something at `path` itself is wrong already."""
+        """Whether a problem is already recorded for exactly `path`."""
         return any(problem.path == path for problem in self.problems)
 
 
 def draft(raw: Mapping[str, Any], root: Path) -> Draft:
-    """Every entry of `raw` as its class; what cannot be is a problem, and None. Relative paths
-    begin at `root`.
+    """Convert every entry of `raw` to its class. An invalid entry becomes None and adds a problem.
+    Relative paths begin at `root`.
     """
     d = Draft(raw, root)
     _sections(d)

@@ -1,7 +1,7 @@
-"""Holds one entry of an inventory against its class in cluster.model: its keys, types and ranges.
+"""Validate one inventory entry against its class in cluster.model: keys, types and ranges.
 
-An entry is checked by itself, so that one mistake does not hide the next. What entries have to do
-with each other is checked in cluster/inventory/check_machines.py.
+Each entry is checked by itself, so that one mistake does not hide the next. Relations between
+entries are checked in cluster/inventory/check_machines.py.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STRICT = ConfigDict(strict=True)  # no type is guessed
 
 
 def keys(entry: type) -> dict[str, Any]:
-    """The keys that an entry may have, each with its default. Its name is the key above them."""
+    """Return an entry's keys with their defaults, except `name`: that is the key above them."""
     found = {}
     for field in dataclasses.fields(entry):
         made = field.default_factory
@@ -42,8 +42,8 @@ def _model(entry: Any) -> type[BaseModel]:
 def fit(
     entry: type[E], raw: object, path: str, problems: list[Problem], root: Path, **name: str
 ) -> E | None:
-    """`raw` as an `entry`, with its `name` where it has one; None where it does not fit. Every
-    problem found is added to `problems`. Relative paths begin at `root`.
+    """Convert `raw` to an `entry`, with its `name` if it has one. If it is invalid, add every
+    problem to `problems` and return None. Relative paths begin at `root`.
     """
     known, model = keys(entry), _model(cast(Any, entry))
     if not isinstance(raw, Mapping):
@@ -64,7 +64,7 @@ def fit(
 
 
 def values(raw: object) -> dict[str, str]:
-    """The `settings` of an entry, as far as each value can be one; fit() tells of the others."""
+    """Return an entry's `settings` without the invalid values, which fit() reports."""
     settings = raw.get("settings") if isinstance(raw, Mapping) else None
     found: dict[str, str] = {}
     for name, value in settings.items() if isinstance(settings, Mapping) else ():

@@ -21,7 +21,7 @@ _NULL, _BOOL, _INT, _FLOAT = (
 MOST_VALUES = 100_000
 # libyaml and PyYAML read some texts with these characters differently.
 ODD = re.compile(r"[\t\ufeff]|^[^#\n]*[?!%]|[|>][-+0-9]*#", re.MULTILINE)
-SENTENCES = {  # of PyYAML, and ours
+SENTENCES = {  # PyYAML's messages, and ours in their place
     r"mapping values are not allowed here": "a colon too many, or not indented as the line above",
     r"expected <block end>.*": "not indented as the lines above",
     r"found character '\\t'.*": "a tab; indent with blanks",
@@ -58,7 +58,7 @@ class _Quick(_Composer):
 
 
 def _node(text: str) -> yaml.Node | None:
-    """The text's one document. PyYAML judges all that is odd or wrong: SENTENCES has its words."""
+    """Compose the text's one document. Odd or wrong texts go to PyYAML, as SENTENCES expects."""
     if not ODD.search(text):
         with suppress(yaml.YAMLError):
             return _Quick(text).get_single_node()
@@ -105,7 +105,7 @@ def _composed(path: Path) -> yaml.Node | Problem:
 
 
 def _no_yaml(error: yaml.MarkedYAMLError) -> Problem:
-    """Where it stopped making sense, and where that began: a quote may be open for many lines."""
+    """Describe a syntax error, and where it began: a quote may be open for many lines."""
     mark, began, what = error.problem_mark, error.context_mark, str(error.problem)
     for pattern, ours in SENTENCES.items():
         if found := re.fullmatch(pattern, what):
@@ -119,9 +119,9 @@ def _no_yaml(error: yaml.MarkedYAMLError) -> Problem:
 
 
 def _values(node: yaml.Node, known: dict[int, int]) -> int:
-    """How many values a node has with all repetitions written out."""
+    """Count a node's values, with all aliases expanded."""
     if id(node) not in known:
-        known[id(node)] = 1  # where it contains itself, which is told of it later
+        known[id(node)] = 1  # the node may contain itself, which _value reports later
         below = node.value if isinstance(node, yaml.CollectionNode) else []
         nodes = [n for one in below for n in (one if isinstance(one, tuple) else [one])]
         known[id(node)] = 1 + sum(_values(n, known) for n in nodes)

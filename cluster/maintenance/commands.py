@@ -1,4 +1,4 @@
-"""The commands that a machine's maintenance needs: built here, run elsewhere."""
+"""Build the shell commands for a machine's maintenance. Callers run them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from cluster.roll.commands import sh
 
 LOCKED = 600  # seconds that an unattended upgrade may take
 UPDATE = "apt-get update"
-# What an interrupted run left half configured comes first. A file that somebody changed stays.
+# First configure what an interrupted run left half done. Locally changed files are kept.
 UPGRADE = (
     "dpkg --configure -a && DEBIAN_FRONTEND=noninteractive apt-get --yes --with-new-pkgs "
     "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold upgrade"
@@ -15,8 +15,8 @@ REBOOT = "systemctl reboot"
 
 
 def unlocked(command: str, seconds: int = LOCKED) -> str:
-    """The shell command that runs one of apt's as soon as no other program holds its locks; it ends
-    with a sentence where one still does after `seconds`. apt itself waits for dpkg's lock alone.
+    """Wrap an apt command so that it retries while another program holds apt's locks, and fails
+    with a sentence after `seconds`. apt itself waits only for dpkg's lock.
     """
     sentence = f"another program has been installing packages for {seconds} s: wait for it"
     return f"""
@@ -29,8 +29,8 @@ def unlocked(command: str, seconds: int = LOCKED) -> str:
 
 
 def apart(command: str) -> str:
-    """The command, run by systemd: it goes on to its end though the SSH session is lost. Nothing
-    that packages ask for restarts a service meanwhile.
+    """Wrap a command so that systemd runs it: it finishes even if the SSH session is lost.
+    needrestart is suspended meanwhile, so that it restarts no service.
     """
     run = "systemd-run --quiet --collect --wait --pipe --setenv=NEEDRESTART_SUSPEND=1"
     return f"{run} {sh(command)}"

@@ -11,12 +11,12 @@ from cluster.observed.seen import MachineSeen, Snapshot
 from cluster.roll.due import MACHINE, PACKAGES, Due, Kind
 from cluster.words import few
 
-DAY = 86_400.0  # seconds for which an interrupted `fab reboot all` is gone on with
+DAY = 86_400.0  # seconds within which an interrupted `fab reboot all` is resumed
 SERVERS = ("zookeeper", "kafka")
 
 
 def reboots(seen: Snapshot, needs: Mapping[str, Needs], since: float) -> list[Due]:
-    """A reboot of each machine that was not booted after `since` (Unix seconds)."""
+    """Return a reboot for each machine that was not booted after `since` (Unix seconds)."""
     return [
         _whole(seen, name, MACHINE, "reboot", of.reboot or "you ask for it")
         for name, of in needs.items()
@@ -68,8 +68,8 @@ def _whole(seen: Snapshot, host: str, service: str, kind: Kind, why: str) -> Due
 
 
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
-    """Which comes next: what is left of a machine that was begun; the witnesses; last the machine
-    of Kafka's controller, and before it that of ZooKeeper's leader.
+    """Return the next step, or None. Reboots and restarts go before new installs. Witnesses go
+    first; the machine of ZooKeeper's leader goes late, and that of Kafka's controller last.
     """
     machines, services = list(cluster.machines), [PACKAGES, MACHINE, *cluster.services]
 

@@ -16,10 +16,9 @@ SHOWN = 3  # names in a sentence
 
 @dataclass(frozen=True)
 class Needs:
-    """`boot` is the id of the machine's boot, `up` how many seconds ago it was; `upgrades` are the
-    packages that have a newer version; `replaced` the files that each unit's process still uses
-    though an upgrade put others in their places; `reboot` is why the machine must be rebooted, "":
-    it need not.
+    """A machine's needs. `boot` is its boot id, and `up` its uptime in seconds. `upgrades` lists
+    the packages that have a newer version. `replaced` has, by unit, the files that a process still
+    uses though an upgrade replaced them. `reboot` says why the machine must be rebooted, or is "".
     """
 
     boot: str
@@ -30,8 +29,8 @@ class Needs:
 
 
 def needs(answer: Mapping[str, Any]) -> Needs:
-    """What tasks/maintenance/needs.py prints, as data. Raises KeyError, TypeError or ValueError
-    where it makes no sense.
+    """Parse the output of tasks/maintenance/needs.py. Raises KeyError, TypeError or ValueError if
+    it is malformed.
     """
     replaced = {unit: tuple(files) for unit, files in answer["replaced"].items()}
     why = _kernel(answer["kernel"])
@@ -51,7 +50,7 @@ def _kernel(kernel: Mapping[str, str]) -> str:
 
 
 def aside(machine: MachineSeen) -> dict[str, int]:
-    """What was put aside on a machine, as damaged or before a last stand or a rejoin: bytes by
-    folder.
+    """Return the bytes, by folder, of the data put aside on a machine: damaged data, and data from
+    before a last stand or a rejoin.
     """
     return {path: disk.used for path, disk in machine.disks.items() if path != DATA}

@@ -1,4 +1,4 @@
-"""Writes what follows from the tables: docs/runbook.md, docs/metrics.md and dashboards/."""
+"""Generate docs/runbook.md, docs/metrics.md and dashboards/ from their tables."""
 
 from __future__ import annotations
 

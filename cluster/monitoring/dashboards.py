@@ -16,7 +16,7 @@ EVENTS = 'standfast_event_timestamp_seconds{@, kind=~"deploy|change|fault|alarm"
 
 
 def dashboards() -> dict[str, dict[str, Any]]:
-    """Each as Grafana imports it, by name."""
+    """Return each dashboard as Grafana imports it, by name."""
     described = yaml.load(Path(__file__).with_suffix(".yml").read_bytes(), yaml.CSafeLoader)
     return {name: _dashboard(name, panels) for name, panels in described.items()}
 
@@ -55,7 +55,7 @@ def _dashboard(name: str, panels: dict[str, list[str]]) -> dict[str, Any]:
 
 
 def _panel(unit: str, legend: str, expression: str) -> dict[str, Any]:
-    """Two units are ours: a "rung" of the ladder, and a count of what is "wrong"."""
+    """Build a panel. Two units are ours: "rung" is the cluster's state, "wrong" counts faults."""
     steps: list[dict[str, Any]] = [{"color": "text", "value": None}]
     steps += [{"color": "red", "value": 1}] if unit == "wrong" else []
     shown: dict[str, Any] = {"thresholds": {"mode": "absolute", "steps": steps}}
@@ -64,7 +64,7 @@ def _panel(unit: str, legend: str, expression: str) -> dict[str, Any]:
         shown["mappings"] = [{"type": "value", "options": words}]
     elif unit != "wrong":
         shown["unit"] = unit
-    # A figure is of this instant: an old one must not stand in for one that is missing.
+    # A figure is an instant query: an old value must not stand in for a missing one.
     asked = {"expr": _expression(expression), "legendFormat": legend, "instant": not legend}
     return {
         "type": "timeseries" if legend else "stat",

@@ -27,7 +27,7 @@ RAISED = (
 
 @dataclass(frozen=True)
 class Alarm:
-    """A row of the table, which says what the fields mean."""
+    """A row of cluster/alarms.yml, which explains the fields."""
 
     cause: str
     means: str
@@ -40,12 +40,12 @@ class Alarm:
 
     @property
     def own(self) -> bool:
-        """Whether the machines raise it themselves."""
+        """Whether the machines raise this alarm themselves."""
         return self.by != "Prometheus"
 
     @property
     def name(self) -> str:
-        """Its rule's: StandfastSinkAway for sink-away-COLLECTOR."""
+        """The rule's name: StandfastSinkAway for sink-away-COLLECTOR."""
         return "Standfast" + "".join(w.title() for w in self.cause.split("-") if w.islower())
 
     @property
@@ -55,7 +55,7 @@ class Alarm:
 
     @property
     def severity(self) -> str:
-        """critical where it wakes somebody, else warning."""
+        """The severity: "critical" if the alarm wakes somebody, else "warning"."""
         return "critical" if self.own or self.wakes else "warning"
 
     @property
@@ -80,7 +80,7 @@ def alarms() -> tuple[Alarm, ...]:
 
 
 def plain(markdown: str) -> str:
-    """A cell of the table for where no link can be followed."""
+    """Spell out the Markdown links in a cell of the table, for plain text."""
     return re.sub(r"\[(.+?)\]\((.+?)\)", r"\1 (docs/\2)", markdown)
 
 
@@ -90,13 +90,13 @@ def selector(cluster: str) -> str:
 
 
 def runbook(cluster: Cluster) -> str:
-    """Where people read the runbook."""
+    """Return the runbook's address."""
     pages = (f"http://{m.address}:{m.ports['page']}/runbook" for m in cluster.monitors.values())
     return cluster.metrics.runbook or next(pages, "docs/runbook.md")
 
 
 def rules(cluster: Cluster) -> dict[str, Any]:
-    """A file of rules, as a tree."""
+    """Return Prometheus' rule file, as a tree."""
     wanted = [
         f'label_replace(vector({row.value}), "topic", "{topic.name}", "", "")'
         for topic in cluster.topics.values()

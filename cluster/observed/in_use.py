@@ -1,4 +1,4 @@
-"""What a machine's servers run on, or would: their files, and which Kafka these name."""
+"""The files that a machine's servers run with, or would start with, and their Kafka version."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def files(seen: MachineSeen, service: str) -> Mapping[str, str]:
 
 
 def kafka(of: Mapping[str, str]) -> Kafka | None:
-    """The Kafka of a broker's `files`; None where they are no broker's."""
+    """Return the Kafka that a broker's files name, or None if they are no broker's files."""
     if SERVER not in of:
         return None
     found = ARCHIVE.search(of.get("kafka.service", ""))

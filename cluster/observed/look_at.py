@@ -1,5 +1,5 @@
-"""What asking/look.py is to look at on a machine; cluster.observed.snapshot makes sense of what
-it saw.
+"""Build the request for asking/look.py on a machine. cluster.observed.snapshot parses the
+answer.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ PLACES = {
     "zookeeper": (ZOOKEEPER, SNAPSHOTS, TRANSACTIONS),
     "kafka": (KAFKA, DATA),
 }
-# What a gate found damaged, and what was there before a last stand or a rejoin: nobody needs it but
-# who wants to look at it. Where the data have a disk of their own it lies on that.
+# Data put aside: what a start gate found damaged, and what predates a last stand or a rejoin. It is
+# kept only for inspection. If the data have a disk of their own, it stays on that disk.
 STAMP = "????????T??????"
 ASIDE = {
     "zookeeper": (
@@ -39,7 +39,7 @@ ASIDE = {
     "kafka": (f"{KAFKA}/damaged", f"{DATA}/*/damaged-{STAMP}"),
 }
 LOST = f"{DATA}/lost+found"
-WALL = f"{UNITS}/{FIREWALL}"  # is there as long as a firewall of ours is, also where none is wanted
+WALL = f"{UNITS}/{FIREWALL}"  # exists while our firewall is installed, even an unwanted one
 
 
 def asked(

@@ -1,4 +1,4 @@
-"""What was seen of a cluster: plain data, made by whoever asked, judged by cluster.health.
+"""The shapes of what was seen of a cluster: plain data, which cluster.health judges.
 
 Over 300 lines: it is the one list of these shapes.
 """
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 NOT_ASKED = "was not asked"
-# Why a machine could not be looked at that nothing was ever deployed on.
+# The complaint about a machine that nothing was ever deployed on.
 BARE = "nothing of Standfast is installed there"
 
 
@@ -19,9 +19,9 @@ BARE = "nothing of Standfast is installed there"
 
 @dataclass(frozen=True)
 class VoterSeen:
-    """What a ZooKeeper voter says of itself. `state` is leader or follower, "" where it serves
-    nobody; `members` its `server.N=…` lines; `synced` how many voters of these follow it, in sync
-    (a leader's figure); `complaint` why it could not be asked, "" where it could.
+    """What a ZooKeeper voter reports. `state` is leader, follower, or "" if it does not serve.
+    `members` are its `server.N=…` lines. `synced` is a leader's count of voting followers in sync.
+    `complaint` says why the voter could not be asked, or is "".
     """
 
     state: str = ""
@@ -79,7 +79,7 @@ class BrokerSeen:
 
 @dataclass(frozen=True)
 class Partition:
-    """Broker ids: the leader (-1: none), all replicas (the preferred one first), the in-sync."""
+    """Broker ids: the leader (-1: none), all replicas (preferred first), the in-sync replicas."""
 
     leader: int
     replicas: tuple[int, ...]
@@ -93,7 +93,7 @@ class Partition:
 
 @dataclass(frozen=True)
 class TopicSeen:
-    """A topic's partitions in their order, its settings as they hold, those set on itself."""
+    """A topic's partitions in order, its effective `settings`, and those set on it (`own`)."""
 
     name: str
     partitions: tuple[Partition, ...]
@@ -102,7 +102,7 @@ class TopicSeen:
 
     @property
     def min_isr(self) -> int | None:
-        """How many in-sync replicas a write needs; None where nobody told."""
+        """How many in-sync replicas a write needs; None if the setting could not be read."""
         value = self.settings.get("min.insync.replicas", "")
         return int(value) if value.isdigit() else None
 
@@ -141,7 +141,7 @@ class GroupSeen:
 
 @dataclass(frozen=True)
 class OverridesSeen:
-    """The settings that a broker was given while it ran (Kafka's dynamic ones, of that broker)."""
+    """A broker's own dynamic settings: those that it was given while it ran."""
 
     settings: Mapping[str, str] = field(default_factory=dict)
     complaint: str = ""
@@ -202,8 +202,8 @@ class FolderSeen:
 
 @dataclass(frozen=True)
 class DiskSeen:
-    """The file system under a directory, in bytes; `used` is what the directory takes of it, and
-    `recent` what of that lies in files that were written to in the last 24 hours.
+    """The file system under a directory, in bytes. `used` is the directory's share; `recent` is the
+    part of `used` in files written within the last 24 hours.
     """
 
     size: int
@@ -216,7 +216,7 @@ class DiskSeen:
 
 @dataclass(frozen=True)
 class Listener:
-    """A listening TCP socket; `address` "*" is every one. `program` and `pid` where known."""
+    """A listening TCP socket; `address` "*" means all. `program` and `pid` are set if known."""
 
     address: str
     port: int
@@ -234,7 +234,7 @@ class Sysctl:
 
 @dataclass(frozen=True)
 class ClockSeen:
-    """Seconds that a machine's clock is ahead of the controller's, give or take so many."""
+    """Seconds that a machine's clock is ahead of the controller's, give or take `uncertainty`."""
 
     offset: float
     uncertainty: float
@@ -242,8 +242,8 @@ class ClockSeen:
 
 @dataclass(frozen=True)
 class AlarmSeen:
-    """The last line of an alarm's cause on a machine; `at` in Unix seconds, by its clock; `unit`
-    wrote it, "" a person; `over`: it ended the state.
+    """The last log line of an alarm's cause on a machine. `at` is in Unix seconds, by the machine's
+    clock. `unit` wrote the line ("": a person). `over` says that the line ended the alarm.
     """
 
     cause: str
@@ -269,7 +269,7 @@ class FirewallSeen:
 
     @property
     def holds(self) -> bool:
-        """Whether the file in use is what holds, now and after a boot."""
+        """Whether the current file's rules are in force, now and after a boot."""
         return self.enabled and self.as_meant
 
     @property
@@ -282,7 +282,7 @@ class FirewallSeen:
 class MachineSeen:
     """A machine, as one look over SSH showed it (asking/look.py)."""
 
-    container: str  # its kind; "" where it is none
+    container: str  # the kind of container; "" if it is none
     may_raise_limits: bool  # whether its init has CAP_SYS_RESOURCE
     most_open_files: int | None  # its init's own limit
     release: str  # Debian's codename
@@ -295,7 +295,7 @@ class MachineSeen:
     folders: Mapping[str, FolderSeen]
     disks: Mapping[str, DiskSeen]
     listeners: tuple[Listener, ...]
-    whole: frozenset[str]  # the archives that were unpacked to their end
+    whole: frozenset[str]  # the archives that were unpacked completely
     sysctl: Mapping[str, Sysctl]
     meta_properties: Mapping[str, str]
     synchronised: bool
@@ -319,8 +319,8 @@ class MachineSeen:
         return self.units.get(unit, {}).get("ActiveState") == "active"
 
     def is_down(self, unit: str) -> bool:
-        """Whether systemd says that the unit is not active. A unit that systemd did not tell of is
-        not down, because a roll's gate opens wider for one that is.
+        """Whether systemd says that the unit is not active. A unit that systemd did not report is
+        not down, because a roll's gate is more lenient with a unit that is down.
         """
         return self.units.get(unit, {}).get("ActiveState", "active") != "active"
 
@@ -331,10 +331,10 @@ class MachineSeen:
 
 @dataclass(frozen=True)
 class Snapshot:
-    """All that was seen of a cluster at about one moment (`at`, Unix seconds, the controller's
-    clock). By machine's name, but `groups` by consumer; `ends` are the high watermarks by topic and
-    partition. A machine that could not be asked is in `unasked`, with why. `by` is the machine that
-    asked the servers in place of a controller that reaches the machines by SSH alone.
+    """All that was seen of a cluster at about `at` (Unix seconds, the controller's clock). Mappings
+    are by machine, but `groups` is by consumer, and `ends` has the high watermarks by topic and
+    partition. `unasked` says why a machine could not be asked. `by` is the machine that asked the
+    servers on behalf of a controller that has SSH only.
     """
 
     at: float
@@ -375,6 +375,6 @@ class Snapshot:
 
 
 def texts(here: SetSeen, fingerprint: str | None) -> dict[str, str]:
-    """A set's files by name; of a secret, its digest stands for its text."""
+    """Return a set's texts by file name. A secret's digest stands in for its text."""
     files = here.files.get(fingerprint or "", {})
     return {n: f.digest if f.text is None else f.text for n, f in files.items()}

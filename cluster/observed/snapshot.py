@@ -1,8 +1,8 @@
-"""From answers to a Snapshot: what was asked of a cluster, as JSON, turned into typed data.
+"""Parse a cluster's answers (plain JSON) into a typed Snapshot.
 
-The answers are kept apart from what is made of them, so that the answers of a real degraded cluster
-can be stored (tests/unit/snapshots) and judged again. What makes no sense becomes a complaint, and
-a complaint is unhealthy: nothing here is ever taken for well because it could not be read.
+Asking and parsing are separate, so that the answers of a real degraded cluster can be stored
+(tests/unit/snapshots) and judged again. A malformed answer becomes a complaint, and a complaint is
+unhealthy: nothing passes for healthy because it could not be read.
 
     {"at": 1763940000.1,
      "voters":    {"kafka1": {"conf": "…", "mntr": "…"}},      four-letter words' answers
@@ -19,7 +19,7 @@ a complaint is unhealthy: nothing here is ever taken for well because it could n
      "overrides": {"kafka1": {"settings": {"num.io.threads": "16"}}},
      "by": ""}
 
-Each of them may be {"complaint": "one sentence"} in place of that.
+Any of these answers may be {"complaint": "one sentence"} instead.
 """
 
 from __future__ import annotations
@@ -89,14 +89,14 @@ def snapshot(answers: Answer) -> Snapshot:
 
 
 def voter(answer: Answer) -> VoterSeen:
-    """A voter out of its answers to `conf` and `mntr`."""
+    """Parse a voter's answers to `conf` and `mntr`."""
     return _read(_voter, answer, lambda why: VoterSeen(complaint=why))
 
 
 def _voter(answer: Answer) -> VoterSeen:
     figures = dict(line.split("\t", 1) for line in answer["mntr"].splitlines() if "\t" in line)
     state, synced = figures.get("zk_server_state", ""), figures.get("zk_synced_followers", "")
-    # One that the leader does not count yet, or no more, follows it as well.
+    # The leader's figure includes followers that are not voters yet, or no longer.
     others = float(figures.get("zk_synced_non_voting_followers", 0))
     return VoterSeen(
         state=state if state in ("leader", "follower") else "",
@@ -110,7 +110,7 @@ def _voter(answer: Answer) -> VoterSeen:
 
 
 def registry(answer: Answer) -> Registry:
-    """Kafka's registrations out of what ZooKeeper holds, content by path."""
+    """Parse Kafka's registrations from ZooKeeper's nodes (content by path)."""
     return _read(_registry, answer, lambda why: Registry(complaint=why))
 
 
@@ -131,7 +131,7 @@ def _registry(answer: Answer) -> Registry:
 
 
 def _listens(registration: Answer) -> str:
-    """Where a broker listens. With TLS alone its `host` and `port` are empty."""
+    """Return a broker's address from `endpoints`: with TLS only, `host` and `port` are empty."""
     first, *_ = registration["endpoints"]
     return str(first).rpartition("://")[2]
 
@@ -248,7 +248,7 @@ def machine(answer: Answer) -> MachineSeen:
         raise OSError(answer["complaint"])
     if answer["sets"] and not answer["units"]:
         raise OSError("systemd did not say how its units are")
-    # These two records are other programs', and have other keys than their classes.
+    # Other programs write these two records, with other keys than our classes have.
     records = {
         "last_stand": last_stand(answer.get("last_stand")),
         "ensemble": narrowed(answer.get("ensemble")),

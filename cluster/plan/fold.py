@@ -1,4 +1,4 @@
-"""What is the same on several hosts, told once."""
+"""Merge what is the same on several hosts, so that a plan says it once."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TypeVar
 
 @dataclass(frozen=True)
 class Told:
-    """Something that is said of `hosts`."""
+    """A row of a plan that applies to `hosts`."""
 
     hosts: tuple[str, ...]
 

@@ -11,7 +11,7 @@ from cluster.recovery.under_way import inside, last_stand, narrowed, survivor
 from cluster.words import listed
 
 LAST_STAND, ENSEMBLE = "last stand", "ensemble"
-STANDS = (LAST_STAND, ENSEMBLE)  # what these refusals are of
+STANDS = (LAST_STAND, ENSEMBLE)  # the `what` of these refusals
 WHY = (
     "one disk holds the only copy of what is written now, and the topics' min.insync.replicas and "
     "flush.messages are the guardian's until every partition has its copies in sync"
@@ -25,7 +25,7 @@ REJOIN = "bring the others back first: fab status says which, fab rejoin does it
 
 
 def refusals(cluster: Cluster, seen: Snapshot) -> list[Refusal]:
-    """Why nothing is changed now; empty where no last stand is going on."""
+    """Return the refusals that a last stand or a narrowed ensemble causes; otherwise []."""
     found = []
     if stand := last_stand(seen):
         now = f"{survivor(cluster, stand)} since {_clock(stand.since)}"

@@ -1,6 +1,6 @@
-"""What is on a machine already and is not this cluster's: a deploy would take it over, or trip.
+"""Find foreign things on a machine that a deploy would take over, or trip on.
 
-Pure. What is ours is known by its set: a service that never had one here was never Standfast's.
+Pure. A service is Standfast's only if it has had a set on that machine.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ OTHERS = "stop and remove it there, or name another machine"
 def refusals(
     cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Mapping[str, MachineSeen]
 ) -> list[Refusal]:
-    """What a first deploy onto these machines is refused for."""
+    """Return the refusals of a first deploy onto these machines."""
     found = _other_clusters(seen)
     for name, machine in seen.items():
         new = [s for s in sets[name] if machine.set_of(s.service).current is None]
@@ -37,7 +37,7 @@ def refusals(
 def _of_machine(
     cluster: Cluster, name: str, new: Sequence[FileSet], machine: MachineSeen
 ) -> Iterator[tuple[str, str, str, str, str]]:
-    """What is in the way of the services that are `new` on a machine."""
+    """Yield (what, old, new, why, instead) for each obstacle to a machine's `new` services."""
     release = RELEASES.get(machine.release)
     if release and machine.python != release.python:
         why = "what the hosts run is built for their release's own Python"
@@ -75,9 +75,9 @@ def _of_machine(
 
 
 def _other_clusters(seen: Mapping[str, MachineSeen]) -> list[Refusal]:
-    """The hosts whose data are of another cluster than the others' are."""
+    """Refuse the hosts whose data belong to another cluster than the others' data."""
     ids = {n: i for n, m in seen.items() if (i := m.meta_properties.get("cluster.id"))}
-    # Where it served once counts more than where a disk merely lies.
+    # A cluster id counts more on a host that has served than on one that merely has the disk.
     served = [ids[name] for name in ids if seen[name].set_of("kafka").good]
     common = Counter([*served, *served, *served, *ids.values()]).most_common(1)
     why = "its data are another cluster's, and no broker of this one starts on them"

@@ -51,9 +51,9 @@ class Mend(Told):
 
 @dataclass(frozen=True)
 class Plan:
-    """All of it. `install` are the machines that were never deployed to, `topics` what a deploy
-    changes of them at once, `steps` what is the roll's, `notes` sentences about what is left alone,
-    `unasked` what could not be asked, and why: then this is no plan.
+    """A whole plan. `install` lists the machines never deployed to. `topics` has the changes that a
+    deploy makes at once, and `steps` those of the roll. `notes` are sentences on what is left
+    alone. `unasked` says what could not be asked, and why; if it is not empty the plan is void.
     """
 
     install: tuple[str, ...] = ()
@@ -79,7 +79,7 @@ class Plan:
 
 
 def plan(cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics) -> Plan:
-    """The plan. `topics` is how the cluster's topics differ from the inventory's."""
+    """Make the plan. `topics` is how the cluster's topics differ from the inventory's."""
     staged = {n: any(s.staged for s in m.sets.values()) for n, m in seen.machines.items()}
     bare = [n for n in sets if not staged.get(n, seen.unasked.get(n) != BARE)]
     refused = (
@@ -101,7 +101,7 @@ def plan(cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics) -> Plan:
             *_upgrade(seen, rolled),
             *_waiting(cluster, seen, rolled),
         ),
-        # Servers do not answer at addresses and under numbers that are refused.
+        # With refused addresses or ids the servers cannot answer, so their silence is no news.
         unasked=_machines(seen) if refused else _machines(seen) | _servers(seen),
     )
 
@@ -116,7 +116,7 @@ def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
         old = texts(here, here.staged)
         for name in sorted(old.keys() | wanted.files.keys()):
             if name in wanted.secrets or (name in there and there[name].text is None):
-                # Of what was a secret there is nothing but its digest.
+                # Only a secret's digest is known.
                 same = old.get(name) == wanted.digests.get(name)
                 lines = [] if same else [SECRET]
             else:
@@ -194,8 +194,8 @@ def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 
 def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """What applications may do, and have, that follows from no entry of the inventory. What is
-    revoked may do nothing, whatever still allows it something.
+    """Return notes on the ACLs, quotas and passwords that no inventory entry asks for. Revoked
+    names are skipped: they are denied everything anyway.
     """
     wanted = grants(cluster)
     allowed = {astuple(grant) for grant in wanted}
@@ -222,14 +222,14 @@ def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 
 def _upgrade(seen: Snapshot, rolled: Sequence[Step]) -> list[str]:
-    """Where an upgrade of Kafka stands, while its protocol is not raised."""
+    """Return a note on an upgrade of Kafka whose protocol version is not raised yet."""
     stands = upgrade.stands(seen.machines.values())
     raises = any(change.setting == PROTOCOL for step in rolled for change in step.changes)
     return [f"{stands}; the next roll closes it" if raises else stands] if stands else []
 
 
 def _waiting(cluster: Cluster, seen: Snapshot, of: Sequence[Step]) -> list[str]:
-    """What machines that are down for days keep from being done, there and elsewhere."""
+    """Return notes on what waits for the machines that are down for days, there and elsewhere."""
     if not cluster.without:
         return []
     pairs = [(host, step.service) for step in of if not step.down for host in step.hosts]
@@ -244,7 +244,7 @@ def _machines(seen: Snapshot) -> dict[str, str]:
 
 
 def _servers(seen: Snapshot) -> dict[str, str]:
-    """What the servers could not be asked, where they were ever started, and why."""
+    """Return the failed queries to servers that were ever healthy, each with its reason."""
     found = {}
     if (why := seen.topics.complaint or seen.topics.unset) and seen.served("kafka"):
         found["topics"] = why

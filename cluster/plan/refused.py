@@ -1,7 +1,7 @@
-"""What a cluster that holds data is refused, each with why and what to do instead.
+"""The changes that are refused once a cluster holds data, each with a reason and an alternative.
 
-Pure: what is in use on the machines is compared with what the inventory asks for. Which values are
-fixed, and the sentences, are data: cluster/settings/catalogue/fixed.yml.
+Pure: it compares what is in use on the machines with what the inventory asks for. The fixed values
+and the sentences are data: cluster/settings/catalogue/fixed.yml.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def refusals(
     found = folded(
         [*found, *_of_protocol(cluster, sets, seen), *voters, *_of_stages(cluster, seen, securing)]
     )
-    # Under other numbers every partition seems to lie on the wrong brokers.
+    # With changed broker ids every partition would seem to be on the wrong brokers.
     renumbered = any(BROKER_ID in of for of in differ.values())
     return found if renumbered else [*found, *of_topics(topics)]
 
@@ -80,11 +80,11 @@ def refusals(
 def _differences(
     cluster: Cluster, node: Node, sets: Sequence[FileSet], seen: MachineSeen
 ) -> dict[str, tuple[str, str]]:
-    """What is fixed and would change, by its name in fixed.yml: in use, asked for."""
+    """Return (in use, asked for) of each fixed value that would change, by its fixed.yml name."""
     rendered = {s.service: s.files for s in sets}
     wanted = _values(rendered.get("kafka", {}), rendered.get("zookeeper", {}))
     there = _values(in_use.files(seen, "kafka"), in_use.files(seen, "zookeeper"))
-    # What the data themselves say counts more than a file beside them.
+    # The ids stored with the data count more than those in the configuration.
     if node.zookeeper_id and seen.myid:
         wanted[ZOOKEEPER_ID] = str(node.zookeeper_id)
         there[ZOOKEEPER_ID] = seen.myid
@@ -103,7 +103,7 @@ def _differences(
 
 
 def _refusal(node: Node, key: str, old: str, new: str, owner: str) -> Refusal:
-    """`owner` is the machine that has the value which is asked for, "" where none has."""
+    """Build a refusal. `owner` is the machine that already has the `new` value, or ""."""
     about, section = fixed()[key], "witnesses" if isinstance(node, Witness) else "hosts"
     taken = f"{new} is {owner}'s number, and " if owner and key in (BROKER_ID, ZOOKEEPER_ID) else ""
     what = key.replace("hosts.NAME", f"{section}.{node.name}")
@@ -111,7 +111,7 @@ def _refusal(node: Node, key: str, old: str, new: str, owner: str) -> Refusal:
 
 
 def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str, str]:
-    """What is fixed of a broker's and a voter's files, by the names in fixed.yml."""
+    """Return the fixed values in a broker's and a voter's files, by their names in fixed.yml."""
     found: dict[str, str] = {}
     broker, voter = properties(kafka.get(SERVER, "")), properties(zookeeper.get(ENSEMBLE, ""))
     if runs := in_use.kafka(kafka):
@@ -140,8 +140,8 @@ def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str,
 
 
 def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool) -> list[Refusal]:
-    """Another stage between plaintext and TLS than the machines have. Only `fab secure` knows that
-    the last one was rolled to its end, so only it begins the next.
+    """Refuse another stage between plaintext and TLS than the machines have. Only `fab secure` may
+    begin the next stage, because only it knows that the last one was rolled completely.
     """
     about, new = fixed()["security"], stages.named(cluster.stage)
     there = {n: at for n, of in seen.items() if (at := stages.reached(of)) is not None}
@@ -162,8 +162,8 @@ def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool
 def _of_protocol(
     cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Mapping[str, MachineSeen]
 ) -> list[Refusal]:
-    """A protocol that a broker's Kafka does not know yet: until a roll has brought the new Kafka to
-    all of them, those that it has restarted would speak to the others in vain.
+    """Refuse a protocol version that some broker's Kafka does not know yet. During the roll the
+    restarted brokers could not talk to those that still run the old Kafka.
     """
     asked = (in_use.kafka(s.files) for of in sets.values() for s in of if s.service == "kafka")
     new = next((kafka.protocol for kafka in asked if kafka), "")
@@ -172,7 +172,7 @@ def _of_protocol(
     if not older:
         return []
     speak = next(iter(older.values())).protocol
-    # One that is down comes back with what it had.
+    # A broker that is down comes back with its old Kafka.
     behind = {n: "its Kafka was not asked: perhaps it" for n in cluster.hosts if n not in seen}
     behind |= {
         name: f"Kafka {kafka.version}".strip()
@@ -219,9 +219,9 @@ def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> 
 
 
 def of_topics(changes: Iterable[Mapping[str, Any]]) -> list[Refusal]:
-    """The refused ones of the topics' differences (standfast.topics.plan.Change).
+    """Return the refusals among the topics' differences (standfast.topics.plan.Change).
 
-    What holds for several partitions of a topic is one refusal.
+    The same refusal for several partitions of a topic is merged into one.
     """
     partitions: dict[Refusal, list[int]] = {}
     for change in changes:
@@ -233,7 +233,7 @@ def of_topics(changes: Iterable[Mapping[str, Any]]) -> list[Refusal]:
             f"topics.{change['topic']}.{key}",
             change["found"],
             change["expected"],
-            # In a deploy a host tells it, and an older version on it has the sentence alone.
+            # In a deploy a host reports the change; an older version there sends only `sentence`.
             change.get("why") or change["sentence"],
             change.get("instead") or "put it back",
         )

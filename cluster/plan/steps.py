@@ -1,7 +1,7 @@
 """What a roll would do once a deploy has staged what the inventory asks for, and why.
 
-cluster.roll.due says it of what lies on the hosts; here it is asked of what would lie there, each
-change gets its setting's reason, and what is the same on several hosts is told once.
+cluster.roll.due answers that for the sets on the hosts; here it gets the sets as they would be.
+Each change gets its setting's reason, and equal steps on several hosts are merged.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ RANK = {"restart": 0, "apply": 1, "confirm": 2}
 
 @dataclass(frozen=True)
 class Change:
-    """One thing that changes for a process or a topic: `what` is a sentence, `why` its reason in
-    one sentence ("" where it has none). `setting` with its values only where it is one (None: not
-    set); `live` where a running broker takes it.
+    """One change to a process or a topic. `what` is a sentence, and `why` its reason or "". If a
+    setting changes, `setting`, `old` and `new` describe it (None: not set). `live` says that a
+    running broker takes the change.
     """
 
     what: str
@@ -47,8 +47,8 @@ class Change:
 
 @dataclass(frozen=True)
 class Step(Told):
-    """What a roll does to one service on each of `hosts`; `staged` where it lies there already.
-    Without changes the files differ in comments alone: no process is touched.
+    """What a roll does to one service on each of `hosts`. `staged` says that the set is there
+    already. Without `changes` the files differ in comments only, and no process is touched.
     """
 
     service: str
@@ -60,7 +60,7 @@ class Step(Told):
 
 
 def steps(cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> list[Step]:
-    """The steps: what is down first, then restarts, then what is applied without one."""
+    """Return the steps: stopped services first, then restarts, then changes without a restart."""
     missing = not_staged(sets, seen)
     staged = {name: after(machine, sets[name]) for name, machine in seen.machines.items()}
     found = []
@@ -103,7 +103,7 @@ def _changes(
         elif name not in old or name not in new or line_changes(old[name], new[name]):
             both = [{name: text[name]} if name in text else {} for text in (old, new)]
             found += [Change(said, file=name) for said in changes(both[0], both[1])]
-    return tuple(sorted(found, key=lambda c: c.live))  # what a restart is for comes first
+    return tuple(sorted(found, key=lambda c: c.live))  # changes that need a restart first
 
 
 def _settings(file: str, old: str, new: str, reasons: Mapping[str, str]) -> list[Change]:
@@ -129,7 +129,7 @@ def _reasons(cluster: Cluster, host: str, service: str) -> dict[str, dict[str, s
         rows[SERVER] = settings.broker_settings(cluster, machine)
     elif service == "zookeeper" and isinstance(machine, Host | Witness):
         every = settings.zookeeper_settings(cluster, machine)
-        # A voter's line has no reason but whose it is.
+        # A voter's line has no reason, only its machine's name.
         rows["zookeeper.properties"] = [r for r in every if not r.name.startswith("server.")]
     elif consumer := cluster.consumers.get(service):
         rows["consumer.properties"] = settings.consumer_settings(cluster, consumer)

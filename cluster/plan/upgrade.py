@@ -11,7 +11,7 @@ from cluster.words import listed
 
 
 def stands(machines: Iterable[MachineSeen]) -> str:
-    """What the brokers run while their protocol is older than their Kafka; "" while it is not."""
+    """Return a sentence on brokers whose protocol is older than their Kafka; "" if none is."""
     found = [kafka for m in machines if (kafka := in_use.kafka(in_use.files(m, "kafka")))]
     older = sorted({k.protocol for k in found if is_older(k.protocol, newest(k.version))})
     if not older:

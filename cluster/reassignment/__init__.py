@@ -1,1 +1,1 @@
-"""Which broker holds which copy: an even spread with the fewest bytes moved, and a drain."""
+"""Reassignment of replicas: an even spread with the fewest bytes moved, and a drain."""

@@ -1,8 +1,8 @@
-"""Flow through a network at the least cost, where a crowded arc costs more: what spread.py asks.
+"""Minimum-cost flow in which a crowded arc costs more; spread.py uses it.
 
-Flow is sent a unit at a time along the cheapest way there is, which may take back what an earlier
-unit did. That gives the cheapest flow of all as long as what flowed before cost nothing
-(successive shortest paths; the potentials keep each step's costs above zero).
+Each unit is sent along the cheapest path, which may undo an earlier unit's choice. The result is
+optimal as long as any flow that was there before cost nothing (successive shortest paths; the
+potentials keep each step's costs from being negative).
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from dataclasses import dataclass
 
 @dataclass
 class Arc:
-    """From one node to another, for `most` units. A unit costs `cost`; the `crowd` is added once
-    for the first unit that is one too many, twice for the next. `spare`: how many are not.
+    """An arc that carries at most `most` units, each at `cost`. Beyond the first `spare` units,
+    `crowd` is added once for the next unit, twice for the one after, and so on.
     """
 
     start: int
@@ -62,14 +62,14 @@ class Network:
         crowd: int = 0,
         spare: int = 0,
     ) -> Arc:
-        """Add an arc; as Arc has it."""
+        """Add an arc and return it. Arc explains the arguments."""
         made = Arc(self.node(start), self.node(end), most, cost, crowd, spare)
         self._out[made.start].append(made)
         self._in[made.end].append(made)
         return made
 
     def send(self, start: Hashable, end: Hashable) -> None:
-        """Send one more unit, the cheapest way. Raises ValueError where there is none."""
+        """Send one more unit along the cheapest path. Raises ValueError if there is no path."""
         source, sink, potential = self.node(start), self.node(end), self._potential
         distance, settled = {source: 0}, set[int]()
         came: dict[int, tuple[Arc, int]] = {}

@@ -1,10 +1,9 @@
-"""Which broker is to hold which copy, and who is preferred to lead: evenly, with the fewest bytes
-moved.
+"""Place replicas and preferred leaders evenly on the brokers, moving the fewest bytes.
 
-Even means: of each topic, and of all topics together, no broker holds more than one copy more than
-another, and is the preferred leader of no more than one partition more. A rack holds one copy of a
-partition where there are racks enough; that comes first, and may leave the brokers of a small rack
-with more. Among all such spreads it is the one nearest to what there is.
+Even means that the brokers' numbers of replicas differ by one at most, for each topic and for all
+topics together; so do their numbers of preferred leaders. Racks come first: if there are enough, a
+rack holds one replica of a partition, which may leave the brokers of a small rack with more. Among
+all such spreads, the one nearest to the present one wins.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class Move:
 
     @property
     def filled(self) -> list[int]:
-        """The brokers that it has to be copied to."""
+        """The brokers that get a new replica."""
         return [broker for broker in self.to if broker not in self.of.replicas]
 
     @property
@@ -54,8 +53,8 @@ def spread(partitions: Iterable[Copies], racks: Mapping[int, str]) -> list[Move]
 
 
 def drain(partitions: Iterable[Copies], racks: Mapping[int, str]) -> list[Move]:
-    """The moves that leave no copy but on the brokers of `racks`. Those that lie there already
-    stay. Raises ValueError as spread does.
+    """Return the moves that empty all brokers but those of `racks`. Replicas already on those
+    brokers stay. Raises ValueError as spread does.
     """
     return _moves(list(partitions), racks, stay=True)
 
@@ -63,8 +62,8 @@ def drain(partitions: Iterable[Copies], racks: Mapping[int, str]) -> list[Move]:
 def in_turn(
     partitions: Iterable[Copies], brokers: Sequence[int], dead: Collection[int] = ()
 ) -> list[Move]:
-    """The moves after which each broker leads the partition of its own place, and the next ones
-    follow it: what a deploy wants of the canary's topic. Those that are dead are passed over.
+    """Return the moves after which the i-th broker leads partition i, and the next brokers follow.
+    A deploy wants this layout for the canary's topic. `dead` brokers are skipped.
     """
     found = []
     for of in partitions:
@@ -78,8 +77,8 @@ def in_turn(
 
 def _moves(partitions: Sequence[Copies], racks: Mapping[int, str], stay: bool) -> list[Move]:
     items = []
-    # All copies together weigh less than a byte: one that holds nothing yet is not moved for
-    # nothing, and no byte more is moved to move fewer copies.
+    # Each move costs 1, and all moves together cost less than one byte. So an empty replica is not
+    # moved for nothing, and fewer bytes always beat fewer moves.
     byte = 1 + sum(len(of.replicas) for of in partitions)
     for of in partitions:
         here = frozenset(of.replicas) & racks.keys()
@@ -105,8 +104,8 @@ def _moves(partitions: Sequence[Copies], racks: Mapping[int, str], stay: bool) -
 
 @dataclass(frozen=True)
 class _Item:
-    """So many copies of a topic's partition, to be placed where it costs little; it has none on
-    two brokers. Those that are `settled` count, and stay.
+    """`count` replicas of one partition, to be placed cheaply on different brokers. The replicas on
+    the `settled` brokers stay, and count towards the spread.
     """
 
     topic: str
@@ -116,8 +115,8 @@ class _Item:
 
 
 def _placed(items: Sequence[_Item], racks: Mapping[int, str]) -> list[set[int]]:
-    """The brokers of each item: flow from the item by way of a rack, of the topic's share of a
-    broker, and of that broker. What crowds the first costs more than all that comes after it.
+    """Return each item's brokers. Flow goes from the item through a rack, the topic's share of a
+    broker, and that broker. Crowding at each of these costs more than all later ones together.
     """
     count = sum(item.count + len(item.settled) for item in items)
     by_topic, settled = Counter[str](), Counter[object]()
@@ -167,7 +166,7 @@ def _placed(items: Sequence[_Item], racks: Mapping[int, str]) -> list[set[int]]:
 
 
 def _kept(item: _Item, way: Mapping[int, Sequence[Arc]]) -> int:
-    """Let what costs nothing flow, as far as it crowds nobody. Returns how much is left."""
+    """Send the units that cost nothing and crowd no arc. Return how many units are left."""
     left = item.count
     for broker, arcs in way.items():
         if left and not item.costs[broker] and all(arc.flow < arc.spare for arc in arcs):

@@ -1,4 +1,4 @@
-"""How a reassignment is done in steps, and what it is refused for."""
+"""Split a reassignment into steps, and find the reasons to refuse it."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from cluster.health.machines import nearly_full
 from cluster.reassignment.spread import Copies, Move
 from cluster.sizes import show_size
 
-AT_ONCE = 2  # partitions in a step: each has its leader confirmed anew, which holds up its records
-BYTES = 10**10  # and their bytes, where it is more than one partition
+AT_ONCE = 2  # partitions in a step: each has its leader confirmed anew, which delays its records
+BYTES = 10**10  # bytes in a step, unless it has only one partition
 
 
 def step(moves: Iterable[Move]) -> list[Move]:
-    """Those that are done next: the small ones first, and last who is preferred to lead."""
+    """Return the next step's moves: small ones first, and changes of preferred leader last."""
     found: list[Move] = []
     for move in sorted(moves, key=lambda m: (not m.filled, m.size)):
         if found and (len(found) == AT_ONCE or sum(m.size for m in found) + move.size > BYTES):
@@ -26,7 +26,7 @@ def step(moves: Iterable[Move]) -> list[Move]:
 def copied(
     moves: Iterable[Move], alive: Collection[int]
 ) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
-    """The partitions that are copied, by topic and number: from which living brokers, to which."""
+    """Return (live source brokers, target brokers) by topic and partition."""
     found: dict[str, dict[int, tuple[list[int], list[int]]]] = {}
     for move in moves:
         if move.filled:
@@ -36,7 +36,7 @@ def copied(
 
 
 def too_few(partitions: Iterable[Copies], brokers: int) -> str:
-    """Which topic keeps more copies than there would be `brokers`; "" where none does."""
+    """Return a sentence on a topic with more replicas than `brokers`; "" if there is none."""
     most = max(partitions, key=lambda of: len(of.replicas), default=None)
     if most is None or len(most.replicas) <= brokers:
         return ""
@@ -52,8 +52,8 @@ def coming(moves: Iterable[Move]) -> Counter[int]:
 
 
 def too_full(moves: Sequence[Move], disks: Mapping[int, tuple[int, int]]) -> dict[int, str]:
-    """The brokers whose disk would not hold what comes, with a tenth free, and why; `disks` are
-    their sizes and what is free, in bytes.
+    """Return, by broker, why its disk would not hold the moves with a tenth left free. `disks` has
+    each broker's size and free space, in bytes.
     """
     found = {}
     for broker, more in coming(moves).items():

@@ -1,7 +1,7 @@
-"""A limit for what brokers copy from each other, so that the stream keeps its share of the disks.
+"""Replication throttles, so that a reassignment leaves the stream its share of the disks.
 
-Kafka limits the copies that a topic's settings name ("0:4" is partition 0 on broker 4), and these
-only while they are out of sync. How much they may take is a setting of each broker.
+Kafka throttles the replicas that a topic's settings name ("0:4" is partition 0 on broker 4), and
+only while they are out of sync. The rate is a setting of each broker.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ RATES, COPIES = (f"{FROM}.rate", f"{TO}.rate"), (f"{FROM}.replicas", f"{TO}.repl
 
 
 def limits(copied: Mapping[int, tuple[Iterable[int], Iterable[int]]]) -> dict[str, str | None]:
-    """A topic's settings, for partitions by number that are copied from some brokers to others."""
+    """Return a topic's throttle settings, given (sources, targets) by partition."""
 
     def named(side: int) -> str:
         return ",".join(f"{n}:{b}" for n, sides in sorted(copied.items()) for b in sides[side])
@@ -24,12 +24,12 @@ def limits(copied: Mapping[int, tuple[Iterable[int], Iterable[int]]]) -> dict[st
 
 
 def limited_topics(topics: TopicsSeen) -> dict[str, list[str]]:
-    """Which settings name copies of a topic now; without the topics where none does."""
+    """Return the throttle settings that are set on each topic, for the topics that have any."""
     return _those(COPIES, {name: topic.own for name, topic in topics.topics.items()})
 
 
 def forgotten(topics: TopicsSeen) -> list[str]:
-    """The topics whose limited copies are all in sync: whoever set the limits did not end well."""
+    """Return the throttled topics whose replicas are all in sync: a task left the throttle."""
     return [
         name
         for name in limited_topics(topics)
@@ -38,7 +38,7 @@ def forgotten(topics: TopicsSeen) -> list[str]:
 
 
 def limited_brokers(overrides: Mapping[str, OverridesSeen]) -> dict[str, list[str]]:
-    """Which settings limit a host's broker now; without the hosts where none does."""
+    """Return the throttle rates that are set on each host's broker, for those that have any."""
     return _those(RATES, {name: of.settings for name, of in overrides.items()})
 
 

@@ -18,7 +18,7 @@ from cluster.observed.snapshot import narrowed
 from cluster.recovery.under_way import latest
 from cluster.words import listed
 
-NAMED = 6  # changes that are named
+NAMED = 6  # how many changes a refusal lists
 NEVER_HAD = "holds changes that the last stand never had"
 
 
@@ -31,12 +31,12 @@ class Sight:
     mode: str = ""  # how it serves; "" where it does not
     members: frozenset[int] = frozenset()  # the voters that it serves with
     holds: bool = False  # whether it has data
-    fault: str = ""  # what is damaged in them
+    fault: str = ""  # what is damaged in its data
     epoch: int = -1  # the last epoch of its data
-    zxid: int = -1  # their last transaction
+    zxid: int = -1  # the last transaction of its data
     logged: int = -1  # the last transaction in its log; -1 for none
     at: int | None = None  # the checksum of the transaction that was asked for
-    changes: tuple[str, ...] = ()  # what it holds from after the narrowed ensemble's beginning
+    changes: tuple[str, ...] = ()  # its changes since the narrowed ensemble began
     hears: frozenset[str] = frozenset()  # the other voters that answer it, by name
     answers: frozenset[int] = frozenset()  # its ports that answer this controller, or refuse it
 
@@ -51,7 +51,7 @@ class Refused:
 
 @dataclass(frozen=True)
 class Narrow:
-    """The voters that become the ensemble, those that must be off, what the data begin with."""
+    """A narrowing: the voters left, those that must be off, and the data's epoch and zxid."""
 
     voters: tuple[str, ...]
     dead: tuple[str, ...]
@@ -61,8 +61,8 @@ class Narrow:
 
 @dataclass(frozen=True)
 class Widen:
-    """`host` comes back into the ensemble of `voters` (without it); `wipes` whether its data are
-    put aside first; `ends` whether that is the inventory's ensemble then.
+    """A rejoin of `host` to the ensemble of the other `voters`. `wipes` says whether its data are
+    put aside first; `ends` says whether the ensemble is then the inventory's again.
     """
 
     host: str
@@ -74,7 +74,7 @@ class Widen:
 
 
 def sight(answer: Mapping[str, Any], names: Mapping[str, str], answers: frozenset[int]) -> Sight:
-    """What `standfast ensemble look` printed; `names` are the voters' by "host:port"."""
+    """Parse the output of `standfast ensemble look`; `names` maps "host:port" to a voter."""
     return Sight(
         record=narrowed(answer["record"]),
         mode=str(answer["mode"]),
@@ -92,13 +92,13 @@ def sight(answer: Mapping[str, Any], names: Mapping[str, str], answers: frozense
 
 
 def record_of(seen: Mapping[str, Sight]) -> Narrowed | None:
-    """The narrowed ensemble that is under way."""
+    """Return the record of the narrowed ensemble that is under way, or None."""
     return latest(s.record for s in seen.values())
 
 
 def elsewhere(record: Narrowed, seen: Mapping[str, Sight]) -> Refused | None:
-    """Why a last stand that was interrupted is not brought to its end: meanwhile somebody serves
-    with other voters than the record's.
+    """Refuse to finish an interrupted last stand if some voter now serves with other voters than
+    the record's. Otherwise return None.
     """
     serving = [n for n, s in seen.items() if s.mode and s.members != frozenset(record.voters)]
     if not serving:
@@ -164,7 +164,7 @@ def rejoin(
             why = f"no last stand is known, and {listed(silent)} could not be asked"
             return Refused(why, "fab status")
         return Refused("no last stand is under way: nobody has to come back", "fab status")
-    # After an interrupted command a machine has the wider record, and does not serve with it yet.
+    # After an interrupted rejoin a machine has the wider record, but does not serve with it yet.
     inside = tuple(name for name in _names(cluster, record.voters) if name != host)
     if refused := _out_of_reach(host, inside, seen):
         return refused
@@ -180,7 +180,7 @@ def rejoin(
         return Widen(host, inside, record, wipes=False, ends=ends)
     begun = (
         mine.record is not None
-        and mine.record.since == record.since  # an earlier last stand's says nothing of this one
+        and mine.record.since == record.since  # an earlier last stand's record does not count
         and number in mine.record.voters
     )
     if not begun and not any(seen[name].mode for name in inside):
@@ -211,7 +211,7 @@ def _out_of_reach(host: str, inside: Sequence[str], seen: Mapping[str, Sight]) -
 
 
 def _interrupted(cluster: Cluster, inside: Sequence[str], seen: Mapping[str, Sight]) -> Refused:
-    """Name the machine whose return has to be brought to its end first."""
+    """Refuse, and name the machine whose rejoin must be finished first."""
     serving = [s.members for s in seen.values() if s.mode]
     late = [n for n in inside if any(cluster.voters[n].zookeeper_id not in of for of in serving)]
     which = next((n for n in late if seen[n].record), inside[-1])
@@ -228,7 +228,7 @@ def _diverged(
 ) -> Refused | None:
     """Refuse where `host` holds transactions that the narrowed ensemble never had."""
     mine = seen[host]
-    # It may follow the narrowed ensemble unasked: then these have its last transaction too.
+    # `host` may have followed the narrowed ensemble unasked: then both have its last transaction.
     shared = mine.at is not None and any(seen[name].at == mine.at for name in inside)
     if shared or mine.logged < 0:
         return None
@@ -251,12 +251,12 @@ def _diverged(
 
 
 def following(cluster: Cluster, members: Sequence[int]) -> str:
-    """What to do after one came back, or a last stand began."""
+    """Return the operator's next step after a rejoin, or after a last stand began."""
     host = next_to_rejoin(cluster, members)
     return f"when {host} is mended, switch it on, and: fab rejoin {host}" if host else "fab status"
 
 
 def next_to_rejoin(cluster: Cluster, members: Sequence[int]) -> str:
-    """Who comes back next: a host before a witness; "" where all are in."""
+    """Return the machine to rejoin next, hosts before witnesses; "" if all are in."""
     left = [v for v in cluster.voters.values() if v.zookeeper_id not in members]
     return next((v.name for v in sorted(left, key=lambda v: not isinstance(v, Host))), "")

@@ -1,7 +1,7 @@
-"""A partition whose in-sync copies are all gone: which other copy may lead it, and what that costs.
+"""Choose a leader for a partition that lost all in-sync replicas, and say what that costs.
 
-Pure. Kafka elects nobody out of sync by itself (unclean.leader.election.enable=false), and is
-right: whatever the copy that leads does not have is gone, on the others too once they follow it.
+Pure. Kafka never elects an out-of-sync replica by itself (unclean.leader.election.enable=false),
+with good reason: records that the new leader lacks are lost on its followers too.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ class Copy:
 
 @dataclass(frozen=True)
 class Stranded:
-    """A partition without a leader. `isr`, and all `replicas`, by host; `copies` of those that
-    could be asked; `silent`: why the others could not; `read`: up to where each consumer had read;
-    `alive`: the hosts whose brokers are registered.
+    """A partition without a leader. `isr` and `replicas` name hosts. `copies` has the replicas of
+    the hosts that answered; `silent` says why the others did not. `read` has each consumer's
+    offset. `alive` names the hosts whose brokers are registered.
     """
 
     topic: str
@@ -48,15 +48,15 @@ class Stranded:
 
     @property
     def name(self) -> str:
-        """As it is typed: trades/3."""
+        """The name as the operator types it: trades/3."""
         return f"{self.topic}/{self.number}"
 
 
 @dataclass(frozen=True)
 class Election:
-    """`host` has the most complete copy; the records from offset `end` on are lost, up to `known`
-    at least (None: nobody knows of any). `held`: its broker is not registered; its start gate lets
-    it start once this is decided.
+    """`host` has the most complete replica. The records from offset `end` are lost, at least up to
+    `known` (None: none are known). `held` says that the host's broker is not registered, and that
+    its start gate waits for this decision.
     """
 
     host: str
@@ -66,8 +66,8 @@ class Election:
 
 
 def holding(found: Iterable[Stranded]) -> dict[str, str]:
-    """The hosts whose start gate waits for a decision, each with the partition that it is about:
-    their damaged copy is the last one in sync.
+    """Return the hosts whose start gate waits for a decision, each with the partition concerned.
+    Their damaged replica is the last one in sync.
     """
     return {
         host: one.name
@@ -79,7 +79,7 @@ def holding(found: Iterable[Stranded]) -> dict[str, str]:
 
 
 def comes_back(one: Stranded, held: Collection[str]) -> bool:
-    """Whether it needs no decision of its own: a host of `held` has a whole copy in sync."""
+    """Whether a partition needs no decision: a `held` host has an intact in-sync replica."""
     return any(h in held and h in one.copies and not one.copies[h].fault for h in one.isr)
 
 
@@ -93,7 +93,7 @@ def election(
     waits for this decision.
     """
     if ready := [host for host in found.isr if host in found.alive]:
-        # An election that was interrupted: it was named as in sync, and nobody elected it since.
+        # An interrupted rescue marked this replica as in sync, but did not elect it.
         return Election(ready[0], found.copies.get(ready[0], Copy()).end, None)
     whole = [host for host in found.isr if host in found.copies and not found.copies[host].fault]
     if whole:
@@ -101,7 +101,7 @@ def election(
             f"{listed(whole)} has all of it, and its machine answers: start its broker "
             f"(journalctl -u kafka.service on {listed(whole)})"
         )
-    # A gate cuts a damaged copy down to its whole part; a broker that runs does not.
+    # A start gate truncates a damaged replica to its intact part; a running broker does not.
     used = {
         host: copy
         for host, copy in found.copies.items()
@@ -116,7 +116,7 @@ def election(
             f"its disk is destroyed as well: fab rescue --gone {','.join(others)}"
         )
     best = max(used, key=lambda host: (used[host].epoch, used[host].end, host in found.alive))
-    if best not in found.alive and best not in held:  # Kafka would elect another, which has less
+    if best not in found.alive and best not in held:  # Kafka would elect a shorter replica
         return (
             f"{best} has the most of it, and its broker is not registered: start it "
             f"(journalctl -u kafka.service on {best})"
@@ -128,7 +128,7 @@ def election(
 
 
 def lost(found: Stranded, of: Election) -> str:
-    """What an election costs, in sentences."""
+    """Describe the records that an election loses."""
     if of.host in found.isr and not of.held:
         now = f"{of.host} is in sync, and nobody elected it yet"
         return f"{found.name}: {now}: no more is lost by that"

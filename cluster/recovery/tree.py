@@ -1,9 +1,9 @@
-"""ZooKeeper's tree of a cluster, made anew from the brokers' disks, and from a backup's tree. Pure.
+"""Rebuild ZooKeeper's tree from the brokers' disks and from a backup's tree. Pure.
 
-What a backup says of who is in sync is out of date: a stale copy that led would have the others cut
-themselves down to it. So the disks decide. Every acknowledged record lies on each copy that was in
-sync then. The copy with the latest leader's epoch, and among these the longest, has them all: a
-later leader was in sync before, and whoever followed it has the same log up to its own end.
+A backup's in-sync sets are out of date, and a stale leader would make the other replicas truncate.
+So the disks decide. Every acknowledged record is on each replica that was in sync then. The replica
+with the latest leader epoch, and among those the longest, has them all: a later leader was in sync
+before, and each follower has the leader's log up to its own end.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from cluster.words import Places
 Nodes = dict[str, Any]  # contents by path
 TOPICS, SETTINGS, CLUSTER = "/brokers/topics/", "/config/topics/", "/cluster/id"
 PRODUCERS = "/latest_producer_id_block"
-BLOCK = 1000  # numbers of producers that a broker takes at once
-LEAST = 3  # copies that a partition gets, where neither the backup nor the inventory says it
+BLOCK = 1000  # producer ids that a broker takes at once
+LEAST = 3  # replicas of a partition, if neither the backup nor the inventory says how many
 # How Kafka makes its own topics.
 OWN = {
     "__consumer_offsets": {
@@ -36,10 +36,10 @@ KEPT = {"retention.ms": "-1", "retention.bytes": "-1"}
 
 @dataclass(frozen=True)
 class Tree:
-    """The `nodes`, all but the cluster's id, which lets the brokers start. `doubtful`: partitions
-    of which not every copy is there and whole: a record that only such a one had is gone.
-    `unknown`: topics whose settings nobody knows: their records are kept for ever. `left_out`:
-    those that the backup names, and no disk has.
+    """A rebuilt tree. `nodes` lacks only the cluster id, which lets the brokers start. `doubtful`
+    has the partitions with a missing or damaged replica: records that only it had are gone.
+    `unknown` lists the topics with unknown settings; their records are kept for ever. `left_out`
+    lists the topics that the backup names and no disk has.
     """
 
     nodes: Nodes
@@ -55,9 +55,9 @@ def restored(
     replication: Mapping[str, int],
     now: float,
 ) -> Tree:
-    """The tree, out of the one of a backup (`before`, {} for none) and every broker's `copies`, by
-    its number and by partition ("trades-0"). `settings` and `replication` are the inventory's, by
-    topic; `now` in Unix seconds.
+    """Build the tree from a backup's (`before`, or {}) and from `copies`, which is by broker id and
+    partition ("trades-0"). `settings` and `replication` are the inventory's, by topic. `now` is in
+    Unix seconds.
     """
     found: dict[str, dict[int, dict[int, Copy]]] = {}
     for broker, mine in copies.items():
@@ -108,9 +108,9 @@ def _replicas(
     brokers: Sequence[int],
     wanted: int,
 ) -> list[int]:
-    """Who has a copy, the preferred leader first. Copies that moved since the backup stay where
-    they are; one that is missing where it was planned is filled anew. Without a plan partition i is
-    led by the i-th broker, where it has a copy.
+    """Return a partition's replicas, the preferred leader first. Replicas that moved since the
+    backup stay where they are; a planned one that is missing is filled anew. Without a plan the
+    i-th broker leads partition i, if it has a replica.
     """
     if planned and set(holders) <= set(planned):
         return list(planned)
@@ -122,13 +122,13 @@ def _replicas(
 
 
 def _state(there: Mapping[int, Copy], replicas: Sequence[int]) -> Nodes:
-    """Who may lead: the most complete of the whole copies, and whoever has the same. Where none is
-    whole, the start gate holds the best one, for `fab rescue` to decide.
+    """Return a partition's state node: the most complete intact replicas are in sync. If none is
+    intact, the start gate holds the best one until `fab rescue` decides.
     """
     pool = {n: copy for n, copy in there.items() if not copy.fault} or there
     best = max(map(_rank, pool.values()), default=None)
     in_sync = [n for n, copy in sorted(pool.items()) if _rank(copy) == best] or list(replicas)
-    # An epoch is one leader's: what a later one wrote must not look like an older one's.
+    # Use a new epoch: a later leader's records must not look like an earlier leader's.
     epoch = max((max(copy.epoch, copy.noted) for copy in there.values()), default=-1) + 1
     return {"version": 1, "controller_epoch": 0, "leader": -1, "leader_epoch": epoch,
             "isr": in_sync}  # fmt: skip
@@ -139,8 +139,8 @@ def _rank(copy: Copy) -> tuple[int, int]:
 
 
 def _producers(now: float) -> Nodes:
-    """The producers' numbers that are taken: up to this millisecond's. A number that is given twice
-    would let a broker take a new producer's records for repeats, and drop them.
+    """Mark all producer ids up to the current Unix ms as taken. With a reused id a broker would
+    take a new producer's records for duplicates, and drop them.
     """
     end = int(now * 1000)
     return {"version": 1, "broker": 0, "block_start": str(end - BLOCK + 1), "block_end": str(end)}

@@ -1,8 +1,8 @@
 """Whether a last stand is going on: nothing is deployed, planned or rolled meanwhile.
 
-There are two kinds: one broker takes writes alone (the guardians' record says so), or an operator
-narrowed ZooKeeper's ensemble (its machines have a record of it). By hand, both begin together, and
-the second ends last.
+There are two kinds. One broker takes writes alone (the guardians' record says so), or an operator
+narrowed ZooKeeper's ensemble (its machines have a record). With `fab last-stand` both begin
+together, and the narrowing ends last.
 """
 
 from __future__ import annotations
@@ -14,20 +14,20 @@ from cluster.observed.seen import LastStand, MachineSeen, Narrowed, Snapshot
 
 
 def last_stand(seen: Snapshot) -> LastStand | None:
-    """The last stand that is going on: by ZooKeeper's word, or without that by the guardians'."""
+    """Return the current last stand, or None. If ZooKeeper is silent, use the guardians' notes."""
     if not seen.registry.complaint:
         return seen.registry.last_stand
     return next((m.last_stand for m in seen.machines.values() if m.last_stand), None)
 
 
 def narrowed(machines: Iterable[MachineSeen]) -> Narrowed | None:
-    """The ensemble that an operator narrowed."""
+    """Return the record of the ensemble that an operator narrowed, or None."""
     return latest(machine.ensemble for machine in machines)
 
 
 def latest(records: Iterable[Narrowed | None]) -> Narrowed | None:
-    """The record that was written last. While a machine returns, the records of one last stand
-    differ: then the widest is the last.
+    """Return the latest record, or None. During a rejoin the records of one last stand differ, and
+    the widest is the latest.
     """
     there = [record for record in records if record]
     return max(there, key=lambda n: (n.since, len(n.voters)), default=None)

@@ -1,1 +1,1 @@
-"""Is an identity still good, and how is a machine given another?"""
+"""Certificate renewal: when an identity is due, and how a machine gets a new one."""

@@ -1,4 +1,4 @@
-"""Is a certificate still the one that an identity should have?"""
+"""Decide whether an identity's certificate must be renewed."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from cryptography.exceptions import InvalidSignature
 from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
 
 LIFE = timedelta(days=365)
-LEFT = LIFE / 3  # with less than that a deploy renews it
+LEFT = LIFE / 3  # a deploy renews a certificate with less time left
 AUTHORITIES = (CLUSTER, APPLICATIONS)
 NEXT = "next"  # the folder of the authorities that take over, inside that of the old ones
 PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+\n")
 
 
 def authorities(folder: Path) -> dict[str, str]:
-    """The certificates of the authorities that sign, as PEM by name. While others take over, the
-    one that does not sign is believed as well: "other cluster". Raises OSError.
+    """Return the signing authorities' certificates, as PEM by name. During a succession the one
+    that does not sign is trusted too, under a name such as "other cluster". Raises OSError.
     """
     found = {}
     both = (folder, folder / NEXT) if (folder / NEXT / "believed").exists() else (folder,)
@@ -43,8 +43,8 @@ def due(
     authorities: Mapping[str, str],
     now: datetime,
 ) -> dict[Identity, str]:
-    """The identities that a machine lacks, or that have to be made anew, each with why. `there` are
-    the files of those that it has, by name.
+    """Return the identities that a machine lacks or must renew, each with the reason. `there` has
+    the files of its present identities, by name.
     """
     judged = {one: wrong(one, there.get(one.name, {}), authorities, now) for one in wanted}
     return {one: why for one, why in judged.items() if why}
@@ -74,8 +74,8 @@ def wrong(
 
 
 def ended(there: Mapping[str, Mapping[str, str]], now: datetime) -> list[str]:
-    """The identities of a machine whose certificates have ended; `there` is as for `due`. One that
-    cannot be read is not among them: a deploy makes it anew.
+    """Return a machine's identities whose certificates have expired; `there` is as for `due`.
+    Unreadable certificates are not listed: a deploy renews them.
     """
     found = {name: loaded(files.get(OWN, "")) for name, files in there.items()}
     return [name for name, own in found.items() if own and own.not_valid_after_utc <= now]
@@ -96,10 +96,10 @@ def loaded(pem: str) -> x509.Certificate | None:
 
 
 def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]:
-    """The files beside an identity's key, by name.
+    """Return the trust files beside an identity's key, by name.
 
-    A company's authority comes with those above it. Clients get all of them, since librdkafka wants
-    a root. Servers get the first alone: they would let in whomever the company's root signs.
+    A company's authority comes with its chain. Clients get the whole chain, since librdkafka wants
+    a root. Servers get only the first certificate, or they would admit all that the root signs.
     """
 
     def of(name: str) -> Iterable[str]:
@@ -113,7 +113,7 @@ def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]
 
 
 def signed_by(found: x509.Certificate, authority: str) -> bool:
-    """Whether an authority, its certificate as PEM, signed another certificate."""
+    """Whether `authority` (its certificate as PEM) signed the certificate `found`."""
     try:
         found.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.encode()))
     except (ValueError, TypeError, InvalidSignature):

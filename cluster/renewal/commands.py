@@ -1,7 +1,7 @@
-"""The commands that give a machine its identities: built here, run elsewhere.
+"""Build the shell commands that give a machine its identities. Callers run them.
 
-The key is made on the machine and never leaves it. Beside it lies its certificate in the same file,
-which appears by a rename: the servers read it anew while they run.
+The key is made on the machine and never leaves it. Key and certificate share one file, which is
+replaced by a rename, because the servers reread it while they run.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from cluster.roll.commands import sh
 from cluster.security.identities import OWN, Identity
 
 REQUEST = re.compile(r"-----BEGIN CERTIFICATE REQUEST-----[^-]+-----END CERTIFICATE REQUEST-----\n")
-KEY = ".key"  # until it has its certificate
+KEY = ".key"  # the new key's file until its certificate arrives
 
 
 def ask(identities: Iterable[Identity]) -> str:
@@ -24,7 +24,7 @@ def ask(identities: Iterable[Identity]) -> str:
     commands = [f"install -d -m 755 {IDENTITIES}"]
     for one in identities:
         folder = f"{IDENTITIES}/{one.name}"
-        # For a company's authority. Standfast's own takes the public key alone.
+        # A company's authority needs the subject. Standfast's own uses only the public key.
         who = f"-subj /{'/'.join(reversed(one.subject.split(',')))}"
         who += f" -addext subjectAltName=IP:{one.address}" if one.address else ""
         commands += [
@@ -40,11 +40,11 @@ def requests(printed: str) -> list[str]:
 
 
 def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
-    """Put each identity's certificate, and the files with whom it believes, beside its key."""
+    """Put each identity's certificate and trust files beside its key."""
     commands = []
     for one, certificate, beside in signed:
         folder = f"{IDENTITIES}/{one.name}"
-        files = {**beside, OWN: certificate}  # its own last: a client may begin with it at once
+        files = {**beside, OWN: certificate}  # the certificate last: a client may use it at once
         for name, text in files.items():
             new = f"{folder}/.{name}"
             key = f"{folder}/{KEY} " if name == OWN else ""
@@ -61,5 +61,5 @@ def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
 
 
 def forget() -> str:
-    """Take the identities away from a machine whose cluster has no TLS: clients would use them."""
+    """Remove a machine's identities. In a cluster without TLS, clients would still use them."""
     return f"rm -rf {IDENTITIES}"

@@ -18,11 +18,10 @@ GOOD, DUE, BAD = 0, 2, 1  # exit codes, the better ones first
 
 @dataclass(frozen=True)
 class Held:
-    """A certificate that somebody has: `identity` is the name of its folder, `subject` who it says
-    that is, `serial` its number (hexadecimal), `until` its end; they are empty where it cannot be
-    read. `servers` are the numbers that the running servers show, by "address:port", "" where one
-    shows none. `wrong` is what is not as it should be, in sentences; `code` what `fab certs` ends
-    with because of it.
+    """One identity's certificate. `identity` names its folder. `subject`, `serial` (hexadecimal)
+    and `until` (its expiry) are empty if it cannot be read. `servers` has the serials that the
+    running servers present, by "address:port" ("": none). `wrong` lists its faults in sentences,
+    and `code` is the exit code of `fab certs` that they cause.
     """
 
     machine: str
@@ -35,18 +34,18 @@ class Held:
     code: int = GOOD
 
     def ended(self, at: datetime) -> bool:
-        """Whether it was over then."""
+        """Whether the certificate had expired by `at`."""
         return self.until is not None and self.until <= at
 
     @property
     def in_use(self) -> bool:
-        """Whether every server that has it shows it."""
+        """Whether every server of this identity presents this certificate."""
         return all(serial == self.serial for serial in self.servers.values())
 
 
 def listeners(cluster: Cluster, node: Node | Monitor) -> dict[str, tuple[str, ...]]:
-    """Where the servers of a machine show their certificates, "address:port" by identity. The port
-    that voters follow their leader at is the same process's as the one of its elections.
+    """Return where a machine's servers present certificates: "address:port" by identity.
+    ZooKeeper's peer port is left out, since the same process serves the election port.
     """
     ports, at = cluster.ports, node.address
     found: dict[str, tuple[str, ...]] = {}
@@ -66,8 +65,8 @@ def held(
     servers: Mapping[str, Mapping[str, str]] | None = None,
     stale: bool = False,
 ) -> Held:
-    """A certificate, judged. `servers` are the answers of asking/shown.py for this identity;
-    `stale`: its program runs since before the certificate was there.
+    """Judge a certificate. `servers` are the answers of asking/shown.py for this identity. `stale`
+    says that its program started before the certificate was written.
     """
     if (own := loaded(pem)) is None:
         why = "cannot be read" if pem else "is missing"
@@ -113,5 +112,5 @@ def number(of: x509.Certificate) -> str:
 
 
 def worst(codes: Iterable[int]) -> int:
-    """The exit code that several come to."""
+    """Return the worst of these exit codes."""
     return max(codes, key=(GOOD, DUE, BAD).index, default=GOOD)

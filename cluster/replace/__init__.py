@@ -1,1 +1,1 @@
-"""A machine that died for good, and the bare one in its place: what comes first, what is left."""
+"""The replacement of a machine that died for good: its preconditions and its progress."""

@@ -1,7 +1,7 @@
 """Whether a bare machine may take the place of one that died for good, and what comes first. Pure.
 
-The new machine has the old one's name and numbers, and none of its data. So nobody else may be ill
-meanwhile, the old one must not live on beside it, and no partition may count on what its disk held.
+The new machine has the old one's name and ids, and none of its data. So no other machine may be
+ill, the old one must be off, and no partition may depend on the old disk.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from cluster.words import Places, places
 
 
 def refusal(cluster: Cluster, name: str, seen: Snapshot, begun: bool) -> Refused | None:
-    """What comes before the replacement of the machine `name`; None where it may go on.
+    """Return why the machine `name` cannot be replaced yet, or None if it can.
 
-    `begun`: the new machine was deployed on, or is being: what answers under the name is the new
-    one, and its copies are being filled.
+    `begun` says that the deploy on the new machine has started. Then the machine that answers to
+    the name is the new one, and its replicas are being filled.
     """
     again = f"then fab replace {name}"
     for stand in last_stand.refusals(cluster, seen):
@@ -44,7 +44,7 @@ def refusal(cluster: Cluster, name: str, seen: Snapshot, begun: bool) -> Refused
             "its number would lead there, and the other copies would cut themselves down to it"
         )
         return Refused(why, f"fab rescue --gone {name}; {again}")
-    # Not whether it can be written: where it cannot, the new machine's copy may be the cure.
+    # Do not require min ISR: the new machine's replica may be what restores it.
     if ill := health.whole(seen.topics, {own.broker_id} if own else ()):
         return Refused(f"a copy elsewhere is not whole: {ill[0]}", f"fab status --watch; {again}")
     return None
@@ -86,8 +86,8 @@ def unknown(
 
 
 def lives(cluster: Cluster, name: str, seen: Snapshot) -> str:
-    """A sentence with a sign that the machine lives, or with why nobody knows. Returns "" where it
-    is dead for the others.
+    """Return a sentence on a sign that the machine lives, or on why that is unknown. Return "" if
+    the other machines see it as dead.
     """
     voters = dict(seen.voters)
     own = voters.pop(name, None)
@@ -138,8 +138,8 @@ def counted_on(seen: Snapshot, host: Host) -> Places:
 
 
 def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
-    """The brokers that fill the host's copies, as {topic: {partition: (from, to)}}. `to` is always
-    empty: the host's broker may not run yet, and then nobody can give it a limit.
+    """Return the brokers that fill the host's replicas, as {topic: {partition: (from, to)}}. `to`
+    is always empty: the host's broker may not run yet, and then it cannot be throttled.
     """
     mine = host.broker_id
     found: dict[str, dict[int, tuple[list[int], list[int]]]] = {}

@@ -1,4 +1,4 @@
-"""A known_hosts in which one machine has another key. Pure."""
+"""Replace one machine's key in the text of a known_hosts file. Pure."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections.abc import Collection
 
 
 def renewed(text: str, names: Collection[str], line: str) -> str:
-    """The file's text with `line` for a machine's key. What it had for one of its `names` goes;
-    other names on the same line keep it, and lines with a marker stay as they are.
+    """Return the file's text with `line` as the machine's key. Old entries for its `names` are
+    removed. Other names on such a line keep their key, and lines with a marker stay unchanged.
     """
     kept = []
     for old in text.splitlines():
@@ -25,13 +25,13 @@ def renewed(text: str, names: Collection[str], line: str) -> str:
 
 
 def fingerprint(key: str) -> str:
-    """Of a key as known_hosts has it ("type base64"), what ssh shows of it: SHA256:…"""
+    """Return the fingerprint that ssh shows (SHA256:…) for a key given as "type base64"."""
     digest = hashlib.sha256(base64.b64decode(key.split()[1])).digest()
     return "SHA256:" + base64.b64encode(digest).decode().rstrip("=")
 
 
 def _is(written: str, name: str) -> bool:
-    """Whether a name in the file is this one; it may be hashed: |1|salt|digest."""
+    """Whether the entry `written` is `name`. An entry may be hashed: |1|salt|digest."""
     if not written.startswith("|1|"):
         return written.lower() == name.lower()
     salt, _, digest = written.removeprefix("|1|").partition("|")

@@ -1,4 +1,4 @@
-"""How far the copies of a new broker are, and how long it may still take. Pure."""
+"""The progress of a new broker's replicas, and an estimate of the time left. Pure."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from cluster.sizes import show_size
 
 @dataclass(frozen=True)
 class Progress:
-    """Of so many `copies` that a broker is to have, those that are not in sync (`behind`); the
-    bytes of all (`total`), and those that these still lack (`left`).
+    """A broker is to have `copies` replicas, of which `behind` are not in sync. `total` is the
+    bytes of all of them, and `left` the bytes still to fetch.
     """
 
     copies: int
@@ -21,7 +21,7 @@ class Progress:
     left: int
 
     def sentence(self, first: Progress, seconds: float) -> str:
-        """For a person; `first` was seen so many `seconds` ago."""
+        """Describe the progress, with the time left going by `first`, seen `seconds` ago."""
         done = f"{show_size(self.total - self.left)} of {show_size(self.total)}"
         said = f"{self.copies - self.behind} of {self.copies} copies in sync, {done}"
         came = first.left - self.left
@@ -33,7 +33,7 @@ class Progress:
 def progress(
     seen: TopicsSeen, sizes: Mapping[int, Mapping[tuple[str, int], int]], broker: int
 ) -> Progress:
-    """How far a broker's copies are; `sizes`: the logs' bytes by broker, topic and partition."""
+    """Return a broker's progress. `sizes` has the logs' bytes by broker, topic and partition."""
     copies = behind = total = left = 0
     for topic in seen.topics.values():
         for number, partition in enumerate(topic.partitions):

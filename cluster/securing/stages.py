@@ -64,7 +64,7 @@ def reached(seen: MachineSeen) -> Stage | None:
 
 
 def plain_port(seen: MachineSeen) -> int | None:
-    """Where a machine's broker takes plaintext, or did before the move; None for nowhere."""
+    """Return the broker's plaintext port, now or before the move; None if it has none."""
     if move := noted(seen):
         return move.plain
     listeners = properties(in_use.files(seen, "kafka").get(SERVER, "")).get("listeners", "")
@@ -73,10 +73,10 @@ def plain_port(seen: MachineSeen) -> int | None:
 
 
 def ahead(standing: Collection[Securing], goal: Stage) -> list[Securing]:
-    """The stages to deploy and roll, in their order, from those of the machines to `goal`.
+    """Return the stages to deploy and roll, in order, from the machines' stages to `goal`.
 
-    The roll of the last stage may not have ended, so that stage comes first once more. A cluster
-    that turns round goes straight to the stage that it came from: the last may be one that fails.
+    The latest stage's roll may be unfinished, so that stage is repeated first. A cluster that
+    changes direction skips the repeat, because the latest stage may be the one that fails.
     """
     back = goal == Stage.PLAINTEXT
     step = -1 if back else 1

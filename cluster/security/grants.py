@@ -26,14 +26,14 @@ class Grant:
 
 
 def grants(cluster: Cluster) -> list[Grant]:
-    """All of them, in the inventory's order; none where it has no `security`."""
+    """Return all grants, in the inventory's order; none unless the cluster uses TLS."""
     if not (cluster.security and cluster.tls):
         return []
     return list(dict.fromkeys((*_denied(cluster.name, cluster.security), *_all(cluster))))
 
 
 def _denied(cluster: str, security: Security) -> Iterator[Grant]:
-    """What is revoked may do nothing, whatever else allows it."""
+    """Yield the denials for revoked names, which overrule every grant."""
     for name in security.revoked:
         for kind in ("topic", "group", "transactional_id"):
             yield Grant(f"User:{subject(cluster, name, APPLICATIONS)}", kind, "*", DENIED)

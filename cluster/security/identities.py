@@ -1,7 +1,7 @@
-"""Which identity each program has: whose key, signed by whom, and read by whom.
+"""The identity of each program: its key, the authority that signs it, and who may read it.
 
-Two authorities sign. The cluster's own is believed by everybody; that of the applications by Kafka
-alone, since whoever may connect to ZooKeeper may read all that it holds.
+There are two authorities. Everybody trusts the cluster's. Kafka also trusts the applications', but
+ZooKeeper does not, since any client of ZooKeeper may read all that it holds.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from cluster.settings.values import FEED
 
 CLUSTER, APPLICATIONS = "cluster", "applications"
 OWN = "identity.pem"  # an identity's key and certificate, in one file: they change together
-SERVERS = "ca.crt"  # who signs the servers' certificates
-CLIENTS = "clients.crt"  # who signs those of a broker's clients, and of both ends of a scrape
-MONITORING = "monitoring"  # who reads the metrics
+SERVERS = "ca.crt"  # the authority of the servers' certificates
+CLIENTS = "clients.crt"  # the authorities of a broker's clients, and of both ends of a scrape
+MONITORING = "monitoring"  # the identity that reads the metrics
 BELIEVE_BOTH = ("kafka", "metrics", MONITORING)
 
 
 @dataclass(frozen=True)
 class Identity:
-    """A key and its certificate. `name` is that of its folder, `common` the subject's; `user` runs
-    the programs that have it; `address` is where they serve, "" where they are clients alone.
+    """A key and its certificate. `name` is its folder's name, and `common` its subject's CN. `user`
+    runs the programs that use it. `address` is where they serve, or "" for pure clients.
     """
 
     name: str
@@ -34,12 +34,12 @@ class Identity:
 
     @property
     def subject(self) -> str:
-        """As Kafka and ZooKeeper write it."""
+        """The subject, as Kafka and ZooKeeper write it."""
         return subject(self.cluster, self.common, self.authority)
 
     @property
     def believed(self) -> dict[str, tuple[str, ...]]:
-        """The files beside the key: the authorities whose certificates are believed, by name."""
+        """The trust files beside the key, each with the names of the authorities in it."""
         brokers = {CLIENTS: (CLUSTER, APPLICATIONS)} if self.name in BELIEVE_BOTH else {}
         return {SERVERS: (CLUSTER,), **brokers}
 
@@ -67,18 +67,18 @@ def of_machine(cluster: Cluster, node: Node | Monitor) -> list[Identity]:
     if isinstance(node, Host):
         found.append(Identity("kafka", "kafka", cluster.name, "kafka", node.address))
         found += [application(cluster, name) for name in cluster.consumers]
-    # Not of the cluster's authority: with that its key would open ZooKeeper.
+    # The applications' authority signs this one: the cluster's would let its key open ZooKeeper.
     user = "standfast-metrics"
     return [*found, Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)]
 
 
 def operator(cluster: Cluster) -> Identity:
-    """Who works on the controller."""
+    """Return the identity of the operator on the controller."""
     return Identity("operator", "operator", cluster.name, "")
 
 
 def principal(cluster: Cluster, name: str) -> str:
-    """An application as Kafka calls it."""
+    """Return an application's principal in Kafka."""
     shown = name if name in cluster.password_files else application(cluster, name).subject
     return f"User:{shown}"
 

@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from cluster.model import Application, Cluster, Script
 from cluster.security.identities import principal
 
-# What an application has of which the inventory says nothing.
+# The defaults for an application without a quota in the inventory.
 WRITES, READS = 10_000_000, 50_000_000  # bytes a second
 REQUESTS = 200  # percent of a thread's time; a broker has eleven threads for requests
 
 
 @dataclass(frozen=True)
 class Quota:
-    """`principal` gets `most` of `what`, which is Kafka's name."""
+    """`principal` gets at most `most` of the quota that Kafka calls `what`."""
 
     principal: str
     what: str
@@ -23,8 +23,8 @@ class Quota:
 
 
 def quotas(cluster: Cluster) -> list[Quota]:
-    """Those of the user's own programs. The feed and the collectors have none: what they are for
-    comes first.
+    """Return the quotas of the user's applications and scripts. The feed and the collectors have
+    none, because their work comes first.
     """
     return list(_all(cluster)) if cluster.tls else []
 

@@ -160,7 +160,7 @@ def _data(name: str) -> Any:
 
 
 def _main(name: str) -> str:
-    """The first of the names that librdkafka has for the same setting."""
+    """Return librdkafka's main name for a setting, which may be given by an alias."""
     return names("producer").get(name, {}).get("alias_of") or name
 
 

@@ -17,14 +17,14 @@ from dataclasses import dataclass
 from cluster.sizes import show_size
 
 USABLE = 0.8
-# Half of what stays free: with less, what a replica fetches anew no longer fits.
+# Half of the fifth that stays free: with less, a replica that fetches anew no longer fits.
 LEAST_FREE = 0.1
 DAY_MS = 86_400_000
 
 
 @dataclass(frozen=True)
 class Demand:
-    """What is to be kept: `bytes_per_day` of all topics together, one copy; days as they are."""
+    """What must be kept. `bytes_per_day` is for all topics together, before replication."""
 
     bytes_per_day: int
     retention_days: float

@@ -25,11 +25,11 @@ NAME = re.compile(r"[A-Za-z0-9._-]+")
 SECRET = re.compile(
     r"(?i).*(password|passphrase|secret|superdigest|jaas\.config|key\.pem|ssl\.keystore\.key|(master|secret)\.key)"
 )
-BY_FILE = {  # how a server takes one without having it in its settings
+BY_FILE = {  # how each server takes a secret that is not in its settings
     "broker": "; keep it in a file on the machines, and write ${file:PATH:KEY} (config.providers)",
     "zookeeper": "; keep it in a file on the machines, and name that (…passwordPath)",
 }
-SHORT = 8  # so many choices fit into a message
+SHORT = 8  # choices that fit into a message
 
 
 def wrong_name(kind: str, name: str) -> str | None:
@@ -74,7 +74,7 @@ def wrong_value(kind: str, name: str, value: str) -> str | None:
         return None
     choices = choice[1].split(", ")
     given = [v.strip() for v in value.split(",")] if type_ in LISTS else [value]
-    # A version of the protocol may lack its last step: Kafka's own page writes it so.
+    # A protocol version may omit its "-IV" step, as Kafka's own documentation does.
     short = {choice.partition("-IV")[0] for choice in choices}
     wrong = next((v for v in given if v not in choices and v not in short), None)
     if wrong is None:
@@ -91,7 +91,7 @@ def update_mode(name: str) -> str:
 
 
 def default(name: str) -> str:
-    """What a broker has where its file does not say; "" where it has nothing or it is not known."""
+    """Return a broker setting's default; "" if it has none or is unknown."""
     return str(names("broker").get(name, {}).get("default") or "")
 
 

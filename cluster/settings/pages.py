@@ -87,7 +87,7 @@ def text() -> str:
 
 
 def _only(entry: Entry) -> str:
-    """Which clusters have a line, as the end of a heading."""
+    """Return a heading's suffix that says which clusters have the setting."""
     if entry.when:
         return " (where one does)"
     secured = Stage.SECURE in entry.stages and Stage.PLAINTEXT not in entry.stages

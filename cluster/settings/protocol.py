@@ -10,15 +10,15 @@ PROTOCOL = "inter.broker.protocol.version"
 
 
 def newest(version: str) -> str:
-    """The newest protocol that a version of Kafka knows: 3.9 of 3.9.2. Where the version is not
-    known ("") that of the Kafka that Standfast comes with.
+    """Return the newest protocol that a version of Kafka knows: 3.9 for 3.9.2. For an unknown
+    version (""), use the Kafka that Standfast ships.
     """
     return _release(version or str(names("broker")[PROTOCOL]["default"]))
 
 
 def is_older(one: str, other: str) -> bool:
-    """Whether a protocol is older than another. A release's may have had several steps (3.7-IV0 …
-    3.7-IV4); where none is named, the last is meant.
+    """Whether a protocol is older than another. A release may have several steps (3.7-IV0 …
+    3.7-IV4); a version without a step means the last.
     """
     return _rank(one) < _rank(other)
 

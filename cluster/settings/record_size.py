@@ -8,11 +8,11 @@ from cluster.model import Cluster
 
 TOPICS, BROKERS = "max.message.bytes", "message.max.bytes"
 USUAL = 1_048_588  # bytes, where neither is set
-ROOM = 8192  # what the headers of a dead letter take at most: why, and from where it comes
+ROOM = 8192  # bytes at most for a dead letter's headers: its reason and its origin
 
 
 def set_limit(topic: Mapping[str, object], brokers: Mapping[str, object]) -> int:
-    """The largest record, in bytes, that a topic takes by these settings of its own and the
+    """Return the largest record, in bytes, that a topic takes, given its own settings and the
     brokers'.
     """
     return int(str(topic.get(TOPICS, brokers.get(BROKERS, USUAL))))

@@ -34,8 +34,8 @@ class Setting:
 
 
 def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Setting]:
-    """server.properties of `host`, in the order of the file. `protocol` is the newest that its
-    Kafka knows; by default the one of the Kafka that Standfast comes with.
+    """Return the server.properties of `host`, in file order. `protocol` is the newest that its
+    Kafka knows; the default is that of the Kafka that Standfast ships.
     """
     own = {"address": host.address, "broker_id": host.broker_id, "rack": host.rack}
     own["protocol"] = protocol or newest("")
@@ -63,7 +63,7 @@ def topic_settings(cluster: Cluster, topic: Topic) -> list[Setting]:
     accepted = cluster.risks.get(f"topics.{topic.name}.replication")
     if accepted is None:
         return rows
-    # The number of copies is no setting of Kafka's: its risk stands with their least number.
+    # Replication is no Kafka setting, so its accepted risk is shown at min.insync.replicas.
     text = f"replication {topic.replication}: {accepted}"
     return [
         replace(row, risk="; ".join(filter(None, (row.risk, text))))
@@ -79,7 +79,7 @@ def topic_values(cluster: Cluster, topic: Topic) -> dict[str, str]:
 
 
 def _letters(cluster: Cluster, topic: Topic) -> list[Setting]:
-    """What a topic for dead letters must take, where the inventory does not say it."""
+    """Return the record size limit of a dead-letter topic, unless the inventory sets one."""
     letters = {c.dead_letter for c in cluster.collectors.values()}
     if topic.name not in letters or record_size.TOPICS in topic.settings:
         return []
@@ -89,7 +89,7 @@ def _letters(cluster: Cluster, topic: Topic) -> list[Setting]:
 
 
 def _following(cluster: Cluster, row: Setting) -> Setting:
-    """A topic's setting that follows the brokers' carries the reason of their accepted risk too."""
+    """Copy the brokers' accepted risk to a topic's setting that follows the brokers' value."""
     found = catalogue("topic").find(row.name)
     theirs = catalogue("broker").find((found[0].value or "").strip("{}")) if found else None
     if theirs is None:
@@ -103,7 +103,7 @@ def _following(cluster: Cluster, row: Setting) -> Setting:
 
 
 def producer_settings(cluster: Cluster, name: str = FEED) -> list[Setting]:
-    """producer.properties: of the feed, and of the consumers, by `name`, for their dead letters."""
+    """Return producer.properties for the feed, or for the dead letters of the consumer `name`."""
     return _settings(cluster, catalogue("producer"), _own(name), cluster.feed, "feed.settings")
 
 
@@ -133,7 +133,7 @@ def promise_facts(promise: Promise, hosts: int) -> dict[str, object]:
 
 
 def cluster_facts(cluster: Cluster) -> dict[str, object]:
-    """What the catalogue's {names} stand for, but for those of a single machine."""
+    """Return the values of the catalogue's {names}, except those of a single machine."""
     return {
         **promise_facts(cluster.promise, len(cluster.hosts)),
         "zookeeper_port": cluster.ports.zookeeper,
@@ -145,7 +145,7 @@ def cluster_facts(cluster: Cluster) -> dict[str, object]:
 
 
 def broker_defaults(facts: Facts, overrides: Mapping[str, str]) -> dict[str, str]:
-    """The brokers' effective values that need no machine, by name, in the unit of the catalogue."""
+    """Return the brokers' effective values that depend on no machine, in the catalogue's units."""
     values: dict[str, str] = {}
     facts = {"protocol": newest(""), **facts}
     for entry in catalogue("broker").written:

@@ -1,4 +1,4 @@
-"""The cluster with other voters than the inventory's: while they change, one at a time."""
+"""The cluster between two steps of `fab move-voter`, with other voters than the inventory's."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ def voters_of(cluster: Cluster) -> Voters:
 def with_voters(
     cluster: Cluster, voters: Voters, names: Mapping[str, str], leaving: Iterable[str] = ()
 ) -> Cluster:
-    """`cluster` with exactly these voters. One whose machine the inventory does not name any more
-    is a witness; `names` has their names by address. `leaving`: the addresses of those that are no
-    voters from now on, and are not stopped yet.
+    """Return `cluster` with exactly these voters. A voter that the inventory no longer names
+    becomes a witness; `names` has such machines' names by address. `leaving` has the addresses of
+    former voters that are not stopped yet.
     """
     numbers = {address: number for number, address in voters}
     hosts = {
@@ -45,7 +45,7 @@ def told(voters: Voters, names: Mapping[str, str], leaving: Iterable[str] = ()) 
 
 
 def read(cluster: Cluster, text: str) -> Cluster:
-    """`cluster` with the voters of such a text."""
+    """Return `cluster` with the voters in a text that `told` made."""
     found = json.loads(text)
     voters = frozenset((n, at) for n, at in found["voters"])
     return with_voters(cluster, voters, found["names"], found["leaving"])

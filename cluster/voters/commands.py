@@ -1,4 +1,4 @@
-"""The commands that empty a voter, or take its vote for good: built here, run elsewhere."""
+"""Build the shell commands that empty a voter, or retire it for good. Callers run them."""
 
 from __future__ import annotations
 
@@ -13,26 +13,25 @@ AGAIN = f"systemctl restart {UNIT}"
 
 
 def _known(unit: str, then: str) -> str:
-    """Of a unit that never was, or was disabled, systemd knows nothing."""
+    """Run `then` only if systemd knows the unit; one that was disabled is unknown too."""
     return f"if systemctl cat {unit} >/dev/null 2>&1; then {then}; fi"
 
 
 def empty() -> str:
-    """Stop the voter, if there is one, and put its data aside: it could never vote with them again.
-
-    Its start gate may have noted that the others serve without it: that is no longer so.
+    """Stop the voter, if there is one, and put its data aside: it can never vote with them again.
+    Also clear its start gate's note that the other voters serve without it.
     """
     there = f". {PROFILE} && standfast ensemble wipe && standfast ensemble whole"
     return sh(_known(UNIT, there))
 
 
 def stop_for_good(unit: str) -> str:
-    """Stop a unit and let it start no more, if systemd knows it."""
+    """Stop and disable a unit, if systemd knows it."""
     return _known(unit, f"{{ systemctl stop {unit} && systemctl disable --quiet {unit}; }}")
 
 
 def retire(units: Mapping[str, str]) -> str:
-    """Let these units, by service, start no more; forget their sets, and which voter it was."""
+    """Stop and disable these units (by service); delete their sets, identities and the myid."""
     return sh(
         *map(stop_for_good, units.values()),
         *(f"find /etc/systemd -lname '{SETS}/{service}/*' -delete" for service in units),

@@ -1,9 +1,9 @@
-"""Which voters an ensemble has next, on its way to those that the inventory names. Pure.
+"""Plan the steps from the running voters to the inventory's voters. Pure.
 
-Each voter reads the list of all voters when it starts, and they are restarted one by one: until
-the last one was, some count majorities of the old list and some of the new. Both must always share
-a voter, or two leaders could be elected. With one voter more or less they do: of n and of n + 1
-voters the majorities have n // 2 + 1 and (n + 1) // 2 + 1, together one more than there are voters.
+Each voter reads the voter list at its start, and voters restart one by one. Meanwhile some count
+majorities of the old list, and some of the new. Any two such majorities must share a voter, or two
+leaders could be elected. They do if the lists differ by one voter: majorities of n and n + 1 voters
+have n // 2 + 1 and (n + 1) // 2 + 1 members, together one more than there are voters.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ KNOWN = 2  # voters that a broker must know throughout: one of them may be resta
 
 
 def members(lines: Iterable[str]) -> Voters:
-    """The voters in a ZooKeeper's settings, or its answer to `conf`: `server.1=10.0.0.1:2888:3888`.
-    None where it serves nobody.
+    """Parse the voters from ZooKeeper's settings or its answer to `conf`, which have lines like
+    `server.1=10.0.0.1:2888:3888`. The set is empty if the server does not serve.
     """
     found = set()
     for line in lines:
@@ -31,12 +31,12 @@ def members(lines: Iterable[str]) -> Voters:
 
 
 def steps(running: Collection[Voters], wanted: Voters) -> list[Voters] | Refused:
-    """The lists of voters from now to the `wanted` one, each with one voter more or less than the
-    one before it; none where every voter has the wanted one.
+    """Return the voter lists that lead to `wanted`, each one voter apart from the one before. The
+    result is empty if every voter has the wanted list.
 
-    `running` are the lists that voters run with now: two where a step was interrupted. That is
-    brought to its end first, whichever of them is nearer. New voters come before old ones go, so
-    that no fewer may die meanwhile.
+    `running` has the lists that voters run with now: two if a step was interrupted. Then the one
+    nearer to `wanted` is completed first. New voters join before old ones leave, so that the
+    ensemble never tolerates fewer failures meanwhile.
     """
     if refused := _refused(running, wanted):
         return refused
