@@ -12,7 +12,7 @@ from invoke import Collection
 
 from tasks import arguments, interruptible
 
-# For tasks/arguments.py, which tells all that the task starts of it.
+# Help for --without. tasks/arguments.py reads the option, and puts it in the environment.
 WITHOUT = {"without": "machines that are down for days, and left out: --without=kafka2,kafka3"}
 
 

@@ -1,4 +1,4 @@
-"""What an operator does to a running cluster: fabfile.py names the tasks, here is what they do."""
+"""The operator's tasks on a running cluster. fabfile.py declares them; this package runs them."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ T = TypeVar("T")
 
 
 def render(cluster: Cluster) -> dict[str, list[FileSet]]:
-    """The sets of every host and witness that is not down for days, as the inventory asks for
-    them. Raises BuildError or OSError where an archive or a password's file is missing.
+    """Render the sets of every host and witness that is not down for days. Raises BuildError or
+    OSError if an archive or a password file is missing.
     """
     archives = artifacts(cluster)
     return {n: file_sets(cluster, v, archives) for n, v in cluster.present.items()}
@@ -40,8 +40,8 @@ def rendered(cluster: Cluster) -> dict[str, list[FileSet]]:
 def run_on(
     cluster: Cluster, names: Iterable[str], command: str, seconds: float = 30
 ) -> dict[str, str | OSError]:
-    """Run one command on several machines at once, as connect.run does. Returns by machine what it
-    printed, or its error.
+    """Run one command on several machines at once, as connect.run does. Return each machine's
+    output or error.
     """
     return connect.each(names, lambda name: connect.run(cluster, name, command, seconds))
 
@@ -65,7 +65,7 @@ def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, s
 
 
 def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
-    """The answers of connect.each, where every machine gave one. Raises the first OSError."""
+    """Return the answers of connect.each. Raises the first OSError among them."""
     for answer in answers.values():
         if isinstance(answer, OSError):
             raise answer
@@ -73,13 +73,13 @@ def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
 
 
 def console() -> Console:
-    """Where a task writes for people: stdout, as wide as the terminal."""
+    """Return the console for a task's output: stdout, as wide as the terminal."""
     return Console(highlight=False, width=None if sys.stdout.isatty() else WIDE)
 
 
 @contextmanager
 def interruptible(task: str) -> Iterator[None]:
-    """For a task that changes nothing: Ctrl-C ends it with 130, and `| head` without a word."""
+    """Make a read-only task exit with 130 on Ctrl-C, and end silently on a closed pipe."""
     try:
         yield
     except KeyboardInterrupt:
@@ -89,7 +89,7 @@ def interruptible(task: str) -> Iterator[None]:
 
 
 def agreed(task: str, question: str) -> bool:
-    """Whether the operator says yes. Where nobody can be asked it ends with exit 2."""
+    """Ask, and return whether the operator says yes. Exit with 2 if stdin is no terminal."""
     return _answer(task, f"{question} [y/N] ", "--yes") in (["y"], ["yes"])
 
 
@@ -99,8 +99,8 @@ def may(cluster: Cluster, yes: bool, task: str, question: str) -> bool:
 
 
 def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes") -> bool:
-    """Whether the operator types these words, in any order. Where nobody can be asked it ends with
-    exit 2, and says what to give on the command line `instead`.
+    """Ask, and return whether the operator types the `wanted` words, in any order. If stdin is no
+    terminal, exit with 2 and name the option to give `instead`.
     """
     return sorted(_answer(task, prompt, instead)) == sorted(wanted)
 

@@ -1,8 +1,8 @@
-"""Judges a `fab` command line before anything of it runs: one sentence, and exit 2.
+"""Check a `fab` command line before any task runs. A mistake gets one sentence and exit 2.
 
-fabric itself ends some mistakes with a traceback, others with exit 1; and `-H`, which would choose
-hosts, and a second task would be ignored by tasks that act on the whole cluster and end by
-themselves.
+fabric itself answers some mistakes with a traceback, and others with exit 1. The tasks act on the
+whole cluster and exit by themselves, so they would silently ignore `-H` (a choice of hosts) and a
+second task.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from invoke.parser import Parser
 import connect
 from cluster.problems import did_you_mean, shown
 
-# The errors of invoke's parser, which has nothing but sentences for them.
+# invoke's parser tells its errors apart by their messages only.
 UNKNOWN = re.compile(r"No idea what '(.*)' is!")
 NO_VALUE = re.compile(r"Flag <Argument: ([\w-]+).*")
 NO_ARGUMENT = re.compile(r"'(.*)' did not receive required positional arguments: '(.*)'")
 
 
 def check(tasks: Collection) -> None:
-    """End where the command line that this process was started with makes no sense."""
-    if sys.stdin is None:  # it was closed: nobody is there to be asked
+    """Exit with 2 if this process's command line is wrong; put --without in the environment."""
+    if sys.stdin is None:  # stdin was closed: nobody can be asked
         sys.stdin = Path(os.devnull).open(encoding="utf-8")  # noqa: SIM115
     if not hasattr(program, "core"):
         return
@@ -38,8 +38,8 @@ def check(tasks: Collection) -> None:
     if isinstance(asked, str):
         connect.die(asked, code=2)
     for task in asked:
-        # What a task starts, a deploy or a lock, reads it as well. One without the option looks at
-        # all machines.
+        # The environment carries --without to what the task starts, such as a deploy or a lock. A
+        # task that has no such option looks at all machines.
         if "without" not in task.args:
             os.environ.pop(connect.WITHOUT, None)
         elif task.args.without.value:
@@ -47,10 +47,10 @@ def check(tasks: Collection) -> None:
 
 
 def read(started: Fab, tasks: Collection) -> list[ParserContext] | str:
-    """The task that the command line asks for, of which `started` has read the beginning, and its
-    options; or what is wrong with it, in a sentence.
+    """Parse the rest of the command line, whose core options `started` has read. Return the task
+    with its options, or a sentence that says what is wrong.
     """
-    contexts = deepcopy(tasks).to_contexts()  # it uses up what `fab --help roll` says of options
+    contexts = deepcopy(tasks).to_contexts()  # a copy: this call consumes the options' help texts
     for argument in (a for context in contexts for a in context.args.values()):
         if argument.kind in (int, float):
             argument.kind = _number(f"--{argument.name}", argument.kind)

@@ -12,12 +12,12 @@ from cluster.model import Cluster
 
 
 def deploy(cluster: Cluster, only: str = "", voters: str = "", quiet: bool = False) -> None:
-    """Deploy on every machine, or on `only` one; with the `voters` of a step of `fab move-voter`
-    (cluster.voters.between). A `quiet` one prints only where it fails. Raises OSError where it does
-    not end well. The monitors always get theirs, and none that fails stops anything.
+    """Deploy on every machine, or on `only` one. `voters` is a step of `fab move-voter`
+    (cluster.voters.between). With `quiet`, print only on failure. Raises OSError if the deploy
+    fails. The monitors are always deployed too, and their failure stops nothing.
     """
     if monitors := list(cluster.there(cluster.monitors)):
-        try:  # first: one may have the database that a new host is to reach
+        try:  # monitors first: one may hold the database that a new host must reach
             _run(cluster, monitors, voters, quiet=True)
         except OSError:
             print("standfast: it goes on without the monitor; later: make deploy", file=sys.stderr)
@@ -26,7 +26,7 @@ def deploy(cluster: Cluster, only: str = "", voters: str = "", quiet: bool = Fal
 
 
 def _run(cluster: Cluster, names: list[str], voters: str, quiet: bool) -> None:
-    # It ends with this process: two deploys at once would be in each other's way.
+    # The deploy dies with this process: two deploys at once would disturb each other.
     program = ["setpriv", "--pdeathsig", "TERM", str(Path(sys.executable).with_name("pyinfra"))]
     limit = [word for name in names for word in ("--limit", name)]
     command = [*program, "inventory/hosts.py", "deploy.py", "-y", *limit]

@@ -1,9 +1,9 @@
-"""One command at a time changes the cluster: it holds a lock on every machine, in an SSH session.
+"""The cluster's lock: one command at a time holds it, on every machine, in an SSH session.
 
-No service of the cluster holds it: a roll may be what cures them. The session is told every few
-seconds that its holder still lives; a machine that hears nothing gives the lock free by itself, so
-the death of the controller, or of its network, leaves no lock behind. Each machine's system log
-says who held it, what for, and with which revision.
+The lock depends on no service of the cluster, because a roll may have to cure those services. The
+holder sends a heartbeat every few seconds. A machine that hears none releases the lock, so a dead
+controller or network leaves no lock behind. Each machine's system log says who held the lock, what
+for, and with which revision.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from tasks import run_on
 if TYPE_CHECKING:
     from paramiko import Channel
 
-BEAT = 3.0  # seconds between two signs of life
-SILENCE = 15  # seconds without one, after which a machine gives the lock free
+BEAT = 3.0  # seconds between two heartbeats
+SILENCE = 15  # seconds without a heartbeat, after which a machine releases the lock
 ANSWER = 8.0  # seconds for a machine to say whether it is locked
 LOCKED = "locked"
-# Set for what the holder starts: a deploy, which needs no lock of its own.
+# Set in the holder's environment, so that a deploy that it starts takes no lock of its own.
 HELD = "STANDFAST_LOCKED"
 SCRIPT = f"""
 umask 022; mkdir -p {RUN}; exec 9>>{RUN}/roll.lock
@@ -51,8 +51,8 @@ class Held(Exception):
 
 @contextmanager
 def ending(task: str, again: str) -> Iterator[None]:
-    """End a task that cannot go on with a sentence and an exit code: 1, or 130 for Ctrl-C. `again`
-    is the command that takes it up.
+    """Turn a task's errors into a sentence and an exit code: 1, or 130 for Ctrl-C. `again` is the
+    command that resumes the task.
     """
     try:
         yield
@@ -65,7 +65,7 @@ def ending(task: str, again: str) -> Iterator[None]:
 
 
 def me() -> str:
-    """Who is at work, for whoever else would be: user, machine, since when."""
+    """Identify this process for other operators: user, machine, process id and time."""
     return f"{getpass.getuser()}@{platform.node()}, process {os.getpid()}, {time.strftime('%F %T')}"
 
 
@@ -83,8 +83,8 @@ def revision() -> str:
 
 
 def announce(cluster: Cluster, doing: str) -> None:
-    """Say who begins what in the system log of each machine that answers, as the lock does. For a
-    change that takes no lock: it must not wait for a roll.
+    """Log who begins what on each machine that answers, as the lock does. This is for a change that
+    takes no lock, because it must not wait for a roll.
     """
     line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, revision {revision()}"
     command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
@@ -92,9 +92,9 @@ def announce(cluster: Cluster, doing: str) -> None:
 
 
 class Lock:
-    """The lock on every machine that answers. Raises Held where somebody else has it. `doing` is
-    what it is held for: "a roll". `lost` is called where this process stood still for so long that
-    the machines gave it free: for a holder that does not `keep` it before each step.
+    """The lock on every machine that answers. Raises Held if somebody else has it. `doing` is its
+    purpose: "a roll". `lost` is called if this process stalled so long that the machines released
+    the lock; it serves holders that do not call `keep` before each step.
     """
 
     def __init__(
@@ -126,10 +126,10 @@ class Lock:
         self._release()
 
     def keep(self) -> None:
-        """Lock whatever machine is not (it was away, or this process slept). Raises Held.
+        """Lock every machine that is not locked (it was away, or this process slept). Raises Held.
 
-        Of two that begin at once, one gets the first machine that answers: the others are locked
-        after that, all at the same time. What is away cannot be rolled either.
+        The first machine that answers decides between two commands that begin at once. The others
+        are then locked in parallel. An absent machine stays unlocked: it cannot be rolled either.
         """
         left = [name for name in self._machines if not self._has(name)]
         while left and not any(map(self._has, self._machines)):
@@ -146,7 +146,7 @@ class Lock:
             self._channels[name] = _lock(self._cluster, name, self._doing)
 
     def _beat(self) -> None:
-        last = time.time()  # which goes on while a laptop sleeps
+        last = time.time()  # the wall clock runs on while a laptop sleeps
         while not self._end.wait(BEAT):
             if time.time() - last >= SILENCE:
                 self._lost()

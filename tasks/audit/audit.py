@@ -1,7 +1,7 @@
 """`fab audit`: is each record of the log in the sinks? Changes nothing but its own metrics.
 
-Every host is asked that keeps a part of a sink (SQLite), or the first that answers (PostgreSQL).
-With --json one object:
+The audit asks every host that keeps a part of a sink (SQLite), or the first that answers
+(PostgreSQL). With --json it prints one object:
 
     {"cluster", "good", "collectors": {name: {
         "unasked": {host: why}, "new": [host],
@@ -12,7 +12,7 @@ With --json one object:
                         "open": null or {"offset", "since", "behind"}}]}},
      "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]}}
 
-standfast.audit.together says what each of them is.
+standfast.audit.together explains each key.
 """
 
 from __future__ import annotations
@@ -40,16 +40,16 @@ from standfast.ranges import Ranges
 from tasks.audit.noted import note
 from tasks.audit.screen import show, times
 
-BUT_FOR_LETTERS = 3  # the exit code where all is whole but for dead letters
+BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
 SECONDS = 600.0  # for one host to read a small log, and its part of the sink
-SLOWEST = 1e6  # bytes of the log a second, at which it is still waited for
+SLOWEST = 1e6  # bytes of log per second: the slowest reading that the audit waits for
 T = TypeVar("T")
 LENGTHS = {"d": "days", "h": "hours", "m": "minutes"}
 
 
 @dataclass(frozen=True)
 class Asked:
-    """A topic ("" for all), and from when until before when (Unix ms, None for no bound)."""
+    """The audit's scope: a topic ("" for all) and [since, until) in Unix ms (None: no bound)."""
 
     topic: str = ""
     since: int | None = None
@@ -57,7 +57,7 @@ class Asked:
 
     @classmethod
     def of(cls, topic: str, since: str, until: str) -> Asked:
-        """As an operator types it. Raises UserError where no record can be of that time."""
+        """Parse the operator's options. Raises UserError for a malformed or empty time range."""
         asked = cls(topic, moment("--since", since), moment("--until", until))
         if asked.since is not None and asked.since > time.time() * 1000:
             raise UserError("--since", f"{since} is in the future")
@@ -70,14 +70,14 @@ class Asked:
         return (self.since is None or at >= self.since) and (self.until is None or at < self.until)
 
     def options(self) -> str:
-        """As `standfast audit` takes them."""
+        """Return the scope as options of `standfast audit`."""
         given = {"--topic": self.topic or None, "--since": self.since, "--until": self.until}
         return " ".join(f"{k} {shlex.quote(str(v))}" for k, v in given.items() if v is not None)
 
 
 @dataclass(frozen=True)
 class Found:
-    """All collectors' audits; `unlogged`: acknowledged by the ledger, and not in the log."""
+    """All collectors' audits. `unlogged` has what the ledger acknowledges and the log lacks."""
 
     cluster: Cluster
     audits: Mapping[str, Audit]
@@ -92,7 +92,7 @@ class Found:
 
     @property
     def unasked(self) -> bool:
-        """Whether a host could not be asked: then nobody knows what is missing."""
+        """Whether a host could not be asked, so that the missing records are unknown."""
         return any(audit.unasked for audit in self.audits.values())
 
     @property
@@ -122,7 +122,7 @@ def audit(
     cluster: Cluster, collector: str = "", topic: str = "", since: str = "", until: str = "",
     ledger: str = "",
 ) -> Found:  # fmt: skip
-    """Ask every collector, and put the answers together. Ends with exit 2 for wrong usage."""
+    """Ask every chosen collector, and combine the answers. Exit with 2 for wrong usage."""
     names = chosen(cluster, collector, topic)
     book = None
     try:
@@ -150,7 +150,7 @@ def audit(
 
 
 def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
-    """The collectors that are asked for. Ends with exit 2 where there is none."""
+    """Return the collectors that the options select. Exit with 2 if there is none."""
     every = cluster.collectors
     if collector and collector not in every:
         there = ", ".join(every) or "none"
@@ -166,8 +166,8 @@ def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
 
 
 def moment(option: str, text: str) -> int | None:
-    """A time in Unix ms: "2026-11-24T02:00" (this machine's clock), or "2h", "3d" ago; None for
-    none. Raises UserError.
+    """Parse "2026-11-24T02:00" (local time), or "2h", "3d" (ago), into Unix ms. Return None for "".
+    Raises UserError.
     """
     if not text:
         return None
@@ -183,7 +183,7 @@ def moment(option: str, text: str) -> int | None:
 
 
 def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
-    """One collector's audit, by all hosts that keep a part of its sink."""
+    """Audit one collector on all hosts that keep a part of its sink."""
     line = command(cluster, name, "audit", asked.options())
     answers = printed(cluster, name, line, patience(cluster.promise, asked))
     for host, answer in answers.items():
@@ -194,7 +194,7 @@ def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
 
 
 def patience(promise: Promise, asked: Asked) -> float:
-    """The seconds that one host may read: for as much as is promised for the time asked for."""
+    """Return one host's timeout in seconds, which grows with the bytes promised for the range."""
     days = ((asked.until or time.time() * 1000) - (asked.since or 0)) / 86_400_000
     kept = promise.retention_days + promise.outage_days
     return SECONDS + min(days, kept) * promise.bytes_per_day / SLOWEST
@@ -224,10 +224,10 @@ def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[s
 
 
 def sequences(cluster: Cluster, topic: str, feed: str) -> Ranges:
-    """The sequences of a feed that the log holds. Raises OSError where not all could be read."""
+    """Return a feed's sequence numbers in the log. Raises OSError if the read is incomplete."""
     from standfast.records import of_feed
 
-    # A feed uses no transactions: what it sent is there, though another's open one is before it.
+    # A feed uses no transactions, so its records count even behind another's open transaction.
     log = connect.topic_log(cluster, topic, SECONDS, isolation="read_uncommitted", silence=SECONDS)
     found = Ranges.of(sequence for _, sequence in of_feed(log, feed))
     log.whole()
@@ -235,11 +235,11 @@ def sequences(cluster: Cluster, topic: str, feed: str) -> Ranges:
 
 
 def command(cluster: Cluster, name: str, what: str, options: str) -> str:
-    """`standfast` on a host, as the collectors' own user: root would leave files beside the sink's
-    that only root can open.
+    """Build a `standfast` command that runs as the collectors' user. Run as root, it would leave
+    files beside the sink that only root can open.
     """
-    # In one arena the C library gives back what the client library's threads took: 110 MB in place
-    # of 180 after a million records.
+    # With one arena the C library returns the memory of the client library's threads: 110 MB
+    # instead of 180 after a million records.
     own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if cluster.tls else ""
     program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
     line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()

@@ -1,10 +1,10 @@
-"""What a replay writes into: a file of JSON lines, or another topic.
+"""The targets of a replay: a file of JSON lines, or another topic.
 
 A line of the file is one record; a key or value that is no UTF-8 text stands as {"base64": …}:
 
     {"topic", "partition", "offset", "timestamp", "key", "value", "headers": [[name, value]]}
 
-Headers that cannot be read stand as null. A topic does not get such a record: it would be another.
+Unreadable headers are null in a file. A topic refuses such a record: the copy would differ.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ BOUNDED = {
 
 
 class Into(ABC):
-    """Takes records one by one; `written` counts what arrived, `refused` what did not, by reason.
+    """A replay's target. `written` counts the records that arrived, `refused` the rest by reason.
 
-    Leaving the block gives up what `finish` has not made lasting.
+    Leaving the `with` block discards whatever `finish` has not made durable.
     """
 
     def __init__(self, name: str) -> None:
-        """`name` is how messages call it."""
+        """`name` is the target's name in messages."""
         self.name = name
         self.written = 0
         self.refused: Counter[str] = Counter()
@@ -52,11 +52,11 @@ class Into(ABC):
 
     @abstractmethod
     def finish(self) -> None:
-        """Returns when all of it lasts. Raises as write does."""
+        """Return once every record is durable. Raises as `write` does."""
 
     @abstractmethod
     def left(self) -> str:
-        """What there is of a replay that was not finished, for a sentence."""
+        """Return a phrase on what an unfinished replay has left behind."""
 
     def close(self) -> None:  # noqa: B027 - a topic has nothing to clear away
         """Give up what is not finished; never raises."""
@@ -86,16 +86,16 @@ def line(message: Message) -> bytes:
 
 
 class IntoFile(Into):
-    """A file. It has its name only when it is whole, and on the disk."""
+    """A file. It gets its final name only once it is complete and synced to disk."""
 
     def __init__(self, path: Path) -> None:
-        """Raises UserError where there is such a file already, or none can be."""
+        """Raises UserError if the file exists already, or cannot be created."""
         super().__init__(str(path))
         self._path, self._partial = path, path.with_name(path.name + ".partial")
         if os.path.lexists(path):
             raise UserError(str(path), "is there already: name another file, or take it away")
         try:
-            # Records are for nobody else to read.
+            # Only the owner may read the records.
             new = os.open(self._partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
             self._file = os.fdopen(new, "wb")
         except FileExistsError:
@@ -139,10 +139,10 @@ class IntoFile(Into):
 
 
 class IntoTopic(Into):
-    """A topic: acknowledged by every copy that is in sync, and each record marked as replayed."""
+    """A topic. All in-sync replicas acknowledge each record, and a header marks it as replayed."""
 
     def __init__(self, cluster: Cluster, name: str, same: bool) -> None:
-        """`same`: a record goes into the partition of the number that it had, else by its key."""
+        """With `same` a record keeps its partition number; otherwise its key decides."""
         from standfast.clients import default_settings
 
         super().__init__(name)

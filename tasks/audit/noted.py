@@ -1,4 +1,4 @@
-"""What an audit found, noted on the machines as metrics."""
+"""Write an audit's results to the machines, as metrics."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ FINDINGS = ("log", "missing", "changed", "stray", "gone", "dead")
 
 
 def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int = 0) -> None:
-    """Note each collector's audit on every machine that answers. One that was not of the `whole`
-    log counts only where it found something: of the rest it says nothing. `lost` records
-    are in a ledger, and not in the log.
+    """Write each collector's audit as metrics on every machine that answers. An audit of less than
+    the `whole` log is written only if it found a fault, since it says nothing of the rest. `lost`
+    counts the records that are in a ledger and not in the log.
     """
     commands = []
     for name, audit in audits.items():

@@ -1,8 +1,8 @@
-"""`fab refill`: bring what the sinks lack from the log into them, and nothing else.
+"""`fab refill`: copy the records that the sinks lack from the log, and nothing else.
 
-Audits, shows what is missing, and brings it in parts; what is there already is left out, so that a
-run that was interrupted goes on when it is run again. With --dead-letters each sink takes back what
-it would not take before.
+It audits, shows what is missing, and copies that in parts. Records that a sink has are skipped, so
+an interrupted run resumes when it is repeated. With --dead-letters each sink retries the records
+that it refused before.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
 
 
 def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool) -> int:
-    """Bring the dead letters back; returns the exit code: 0 none is left, 1 some are, or not every
-    host could be asked. `more`: an option was given that makes no sense with it.
+    """Retry the dead letters. Return 0 if none is left, 1 if some are or a host did not answer.
+    `more` says that a conflicting option was given, which exits with 2.
     """
     if more:
         what = "brings all of them into their sinks: without --since, --until, --into"
@@ -87,7 +87,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
 
 
 def brought_back(answer: Mapping[str, Any]) -> str:
-    """What became of the dead letters of one sink."""
+    """Return a sentence on what became of one sink's dead letters."""
     brought, left = answer["stored"] + answer["seen"], answer["left"]
     if not (brought or left):
         return "no dead letters"
@@ -100,7 +100,7 @@ def brought_back(answer: Mapping[str, Any]) -> str:
 
 
 def say_gone(console: Console, found: auditing.Found) -> int:
-    """Say how many records no refill can bring; returns how many."""
+    """Print and return the number of records that no refill can recover."""
     if gone := found.count("gone"):
         why = "the log deleted them before any sink had them"
         console.print(Text(f"{gone:,} can no longer be had: {why}", "red"))
@@ -110,7 +110,7 @@ def say_gone(console: Console, found: auditing.Found) -> int:
 def bring_all(
     cluster: Cluster, console: Console, found: auditing.Found, missing: int, rate: float
 ) -> int:
-    """Each collector's missing records, on one host, with a bar."""
+    """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
     total = Counter[str]()
     with Progress(console=console, transient=True) as progress:
         bar = progress.add_task("bringing", total=missing)
@@ -130,13 +130,13 @@ def bring_all(
 
 
 def _host(cluster: Cluster, audit: Audit) -> str:
-    """Where a collector's records are brought to: any host's part of a sink is as good."""
+    """Choose the host for a collector's refill. Any host's part of a sink will do."""
     return next(host for host in cluster.there(cluster.hosts) if host not in audit.unasked)
 
 
 def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
-    """What is missing, in pieces of at most PART records and PAIRS ranges, each with its number of
-    records. Pure.
+    """Yield the missing offsets in parts of at most PART records and PAIRS ranges, each with its
+    number of records. Pure.
     """
     part: Part = {}
     size = pairs = 0

@@ -1,7 +1,7 @@
 """`fab refill --into`: replay a time range of a topic's log, into a file or another topic.
 
-The log's time is not monotonic across leaders: a margin more is read on either side, and each
-record is judged by its own.
+Timestamps are not monotonic across leaders. So the replay reads a margin on either side, and
+selects each record by its own timestamp.
 """
 
 from __future__ import annotations
@@ -40,13 +40,13 @@ TO_TOPIC = "topic:"
 
 @dataclass
 class Span:
-    """When (Unix ms) the earliest and the latest record that was replayed was stored."""
+    """The earliest and the latest timestamp (Unix ms) of the replayed records."""
 
     first: int | None = None
     last: int | None = None
 
     def add(self, at: int) -> None:
-        """One more."""
+        """Widen the span to include `at`."""
         self.first = at if self.first is None else min(self.first, at)
         self.last = at if self.last is None else max(self.last, at)
 
@@ -54,7 +54,7 @@ class Span:
 def main(
     topic: str, since: str, until: str, into: str, rate: float, yes: bool, collector: str
 ) -> int:
-    """Replay; returns the exit code: 0 all is there, 1 not, 2 asked nonsense, 130 Ctrl-C."""
+    """Replay, and return the exit code: 0 complete, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("replay of"), tasks.console()
     try:
         asked = read(topic, since, until, into, rate, collector)
@@ -77,7 +77,7 @@ def main(
 
 
 def read(topic: str, since: str, until: str, into: str, rate: float, collector: str) -> Asked:
-    """What is asked for. Raises UserError where it makes no sense."""
+    """Check the options, and return the replay's scope. Raises UserError for wrong usage."""
     if collector:
         what = "makes no sense with --into: it replays a topic's log, whatever any sink holds"
         raise UserError("--collector", what)
@@ -94,8 +94,8 @@ def read(topic: str, since: str, until: str, into: str, rate: float, collector: 
 
 
 def target_of(cluster: Cluster, asked: Asked, into: str, yes: bool) -> Into:
-    """What is written into. Raises UserError where there is no such topic, or the file is there
-    already; OSError where the brokers do not answer.
+    """Open the replay's target. Raises UserError if a topic is unknown or the file exists already,
+    and OSError if the brokers do not answer.
     """
     name = into.removeprefix(TO_TOPIC)
     if name != into:
@@ -107,14 +107,14 @@ def target_of(cluster: Cluster, asked: Asked, into: str, yes: bool) -> Into:
             connect.die("refill: nothing was changed")
         return IntoTopic(cluster, name, same=found[name] == found[asked.topic])
     path = Path(into)
-    if not os.path.lexists(path):  # said first, and without a broker
+    if not os.path.lexists(path):  # an existing file is reported first, without a broker
         _known(_topics(cluster, {asked.topic}), asked.topic, "--topic")
     return IntoFile(path)
 
 
 def _topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
-    """How many partitions each topic has. A broker that has just started may not know them yet: it
-    is asked three times for those that are wanted.
+    """Return each topic's number of partitions. Ask up to three times for the `wanted` topics: a
+    broker that has just started may not know them yet.
     """
     from confluent_kafka import KafkaException
 
@@ -142,7 +142,7 @@ def _known(found: Mapping[str, int], name: str, option: str, more: str = "") -> 
 
 
 def replay(cluster: Cluster, console: Console, asked: Asked, target: Into, rate: float) -> int:
-    """Read, write, and say what became of it; returns the exit code. Raises Failure, OSError."""
+    """Copy the records, print the outcome, and return the exit code. Raises Failure, OSError."""
     log = connect.topic_log(
         cluster,
         asked.topic,
@@ -154,7 +154,7 @@ def replay(cluster: Cluster, console: Console, asked: Asked, target: Into, rate:
     )
     span = copied(console, log, asked, target, rate)
     begin, held = begins(cluster, log), held_back(cluster, log, asked)
-    target.finish()  # from here on nothing can go wrong with it any more
+    target.finish()  # from here on the target is safe
     refused = sum(target.refused.values())
     words = f"{target.written:,} records of {asked.topic}"
     if span.first is not None:
@@ -170,8 +170,8 @@ def replay(cluster: Cluster, console: Console, asked: Asked, target: Into, rate:
 
 
 def copied(console: Console, log: TopicLog, asked: Asked, target: Into, rate: float) -> Span:
-    """Hand over each record that is asked for, with a bar on a terminal. Raises OSError where not
-    all of the log could be read, and what the target raises.
+    """Write each requested record to the target, and return their span. Raises OSError if the log
+    could not be read completely, and whatever the target raises.
     """
     span, handed, began = Span(), 0, time.monotonic()
     with (
@@ -181,7 +181,7 @@ def copied(console: Console, log: TopicLog, asked: Asked, target: Into, rate: fl
         bar = progress.add_task(f"reading {log.topic}", total=None)
         for number, message in enumerate(records, start=1):
             if log.unread:
-                break  # of some partitions not even the end is known: it will never be whole
+                break  # some partitions' ends are unknown: the replay cannot be complete
             if number % STEP == 1:
                 total = sum(log.ends.values()) - sum(log.starts.values())
                 progress.update(bar, completed=number, total=total)
@@ -198,8 +198,8 @@ def copied(console: Console, log: TopicLog, asked: Asked, target: Into, rate: fl
 
 
 def held_back(cluster: Cluster, log: TopicLog, asked: Asked) -> list[str]:
-    """Open transactions that keep records of the time that is asked for from being read. Raises
-    OSError where that is not known.
+    """Return a sentence for each open transaction that hides requested records. Raises OSError if
+    that cannot be determined.
     """
     from confluent_kafka import KafkaException
 
@@ -228,8 +228,8 @@ def held_back(cluster: Cluster, log: TopicLog, asked: Asked) -> list[str]:
 
 
 def begins(cluster: Cluster, log: TopicLog) -> dict[int, int | None]:
-    """When (Unix ms) the first record was stored that the log still has, of each partition of which
-    it deleted some; None where it has none any more. What cannot be read is left out.
+    """Return the time (Unix ms) of the oldest record left in each partition that has deleted some,
+    or None for one that is now empty. Unreadable partitions are left out.
     """
     from confluent_kafka import KafkaException, TopicPartition
 
@@ -245,7 +245,7 @@ def begins(cluster: Cluster, log: TopicLog) -> dict[int, int | None]:
 
 
 def older(asked: Asked, begin: Mapping[int, int | None]) -> list[str]:
-    """What to say where more is asked for than the log still has. Pure."""
+    """Return warnings if the requested range begins before the log does. Pure."""
     late = [at for at in begin.values() if at is not None and at > (asked.since or 0)]
     empty = [f"{asked.topic}/{number}" for number, at in begin.items() if at is None]
     said = []

@@ -23,7 +23,7 @@ COLOURS = {0: "bold green", 3: "bold yellow"}
 
 
 def show(console: Console, found: Found) -> None:
-    """A table for each collector, then what is wrong, each with its place; at last the verdict."""
+    """Print a table and the faults for each collector, and then the verdict."""
     for name, audit in found.audits.items():
         console.print(_table(name, audit))
         for host in _left_out(found.cluster, name):
@@ -46,7 +46,7 @@ def show(console: Console, found: Found) -> None:
 
 
 def _left_out(cluster: Cluster, name: str) -> list[str]:
-    """The hosts with a part of a collector's sink that are down for days."""
+    """Return the hosts that keep a part of a collector's sink and are down for days."""
     return [host for host in cluster.hosts if host in cluster.without and cluster.in_parts(name)]
 
 
@@ -69,7 +69,7 @@ def _table(name: str, audit: Audit) -> Table:
 
 
 def sentences(cluster: Cluster, part: Partition) -> list[str]:
-    """What is wrong with a partition, each with its offsets."""
+    """Return a sentence for each fault of a partition, with the offsets concerned."""
     place = f"{part.topic}/{part.number}"
     found = []
     if part.complaint:
@@ -99,7 +99,7 @@ def sentences(cluster: Cluster, part: Partition) -> list[str]:
 
 
 def transaction(found: Opened) -> str:
-    """An open transaction, and what it means."""
+    """Describe an open transaction and what it holds back."""
     kept = f"{many(found.behind, 'offset')} from there on are given to nobody until it ends"
     return f"an open transaction since offset {found.offset}, {clock(found.since)}: {kept}"
 
@@ -123,7 +123,7 @@ def clock(at: int | None) -> str:
 
 
 def verdict(found: Found) -> str:
-    """One line: how much, and what to do next."""
+    """Return the verdict in one line: how many records, and what to do next."""
     waiting, dead = found.count("waiting"), found.count("dead")
     later = f"; {waiting:,} not collected yet" if waiting else ""
     held = f"the sinks hold {many(found.count('log') - waiting - dead, 'record')} of the log"
@@ -157,12 +157,12 @@ def verdict(found: Found) -> str:
     return "nothing to judge: the log has no record of that time, or none at all"
 
 
-# --- when what is missing was stored ---
+# --- the times of the missing records ---
 
 
 def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
-    """When (Unix ms) the first and the last record of each missing range were stored in the log;
-    of the first NAMED ranges.
+    """Return the timestamps (Unix ms) of the first and last record of each missing range, for the
+    first NAMED ranges.
     """
     ends = [pair for pair, _ in zip(part.missing, range(NAMED), strict=False)]
     known = stored_at(cluster, part.topic, part.number, sorted({n for pair in ends for n in pair}))
@@ -170,7 +170,7 @@ def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
 
 
 def stored_at(cluster: Cluster, topic: str, number: int, offsets: Sequence[int]) -> dict[int, int]:
-    """When (Unix ms) the log took in these records; what cannot be read is left out."""
+    """Return the records' timestamps (Unix ms) by offset, without those that cannot be read."""
     from confluent_kafka import KafkaException, TopicPartition
 
     if not offsets:

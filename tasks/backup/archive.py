@@ -1,4 +1,4 @@
-"""A backup's archive: what is in it, packed, and read back."""
+"""A backup's archive: its contents, and how to pack and unpack it."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def tar_of(parts: Mapping[str, bytes], at: float) -> bytes:
 
 
 def unpack(content: bytes, place: str) -> Backup:
-    """The opposite of pack. Raises OSError, with `place`, where it is none."""
+    """Read what `pack` wrote. Raises OSError, naming `place`, if `content` is no backup."""
     try:
         with tarfile.open(fileobj=io.BytesIO(content), mode="r:gz") as tar:
             files = {m.name: tar.extractfile(m) for m in tar.getmembers() if m.isfile()}

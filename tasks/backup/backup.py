@@ -1,7 +1,7 @@
 """`fab backup`: ZooKeeper's tree, the inventory and the sets' fingerprints, in one file.
 
-The tree is read node by node from its leader, not copied from a disk: `fab restore` takes what the
-cluster was meant to be from it, and who has which record from the brokers' disks.
+The tree is read node by node from the leader, not copied from a disk. `fab restore` takes the
+cluster's configuration from the tree, and the location of records from the brokers' disks.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ LINKS = f"cd {SETS} && find . -maxdepth 2 -type l -printf '%P %l\\n'"
 
 
 def main(to: str, recipient: str) -> int:
-    """Back up; returns the exit code: 0 the file is there and whole, 1 not, 2 asked nonsense, 130
+    """Back up, and return the exit code: 0 the file is complete, 1 not, 2 wrong usage, 130
     Ctrl-C.
     """
     cluster, console = connect.begin("backup of"), tasks.console()
@@ -72,7 +72,7 @@ def _name(cluster: Cluster, recipient: str) -> str:
 
 
 def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
-    """A backup of the cluster; and why the sets of some machines are not in it. Raises OSError."""
+    """Return a backup, and by machine why its sets could not be read. Raises OSError."""
     nodes = tree.read(ensemble.serving(cluster))
     if CLUSTER not in nodes:
         raise OSError("ZooKeeper knows no cluster: no broker ever started; next: fab status")
@@ -86,8 +86,8 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
 
 
 def files(cluster: Cluster) -> dict[str, bytes]:
-    """The inventory and the files that it names, but the archives, which `make dist` builds. Raises
-    OSError.
+    """Read the inventory and the files that it names, except the archives, which `make dist`
+    builds. Raises OSError.
     """
     paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
     paths += [*cluster.secrets, *(monitor.alertmanager for monitor in cluster.monitors.values())]
@@ -102,7 +102,7 @@ def files(cluster: Cluster) -> dict[str, bytes]:
 
 
 def write(file: Path, content: bytes) -> None:
-    """Write a new file as a whole, for its owner alone, and read it back. Raises OSError."""
+    """Write a new file atomically, for its owner only, and read it back. Raises OSError."""
     partial = file.with_name(f".{file.name}.{os.getpid()}")
     try:
         partial.touch(MODE, exist_ok=False)

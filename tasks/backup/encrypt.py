@@ -1,20 +1,20 @@
-"""A backup is encrypted for a recipient, whose secret key is not here."""
+"""Encrypt a backup for a recipient. The recipient's secret key is not needed here."""
 
 from __future__ import annotations
 
 import subprocess
 
 SECONDS = 300.0  # for gpg to find a key, and to encrypt
-AGE = ("age1", "ssh-")  # what a recipient of age's begins with
+AGE = ("age1", "ssh-")  # the prefixes of age's recipients
 
 
 def program(recipient: str) -> str:
-    """Which program knows this kind of recipient."""
+    """Return the program for this kind of recipient: "age" or "gpg"."""
     return "age" if recipient.startswith(AGE) else "gpg"
 
 
 def encrypted(content: bytes, recipient: str) -> bytes:
-    """The content, for the recipient alone to read. Raises OSError with the remedy."""
+    """Encrypt `content` for the recipient. Raises OSError with the remedy."""
     name = program(recipient)
     command = {
         "age": ["age", "--encrypt", "--recipient", recipient],

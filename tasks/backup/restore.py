@@ -1,8 +1,8 @@
-"""`fab restore FILE`: every voter's data are gone, and the brokers' disks are there.
+"""`fab restore FILE`: rebuild ZooKeeper when all voters' data are lost, and the brokers' are not.
 
-ZooKeeper begins anew, with a tree out of the backup, the inventory and those disks. No broker may
-start before that tree is whole: its gate holds it until ZooKeeper knows the cluster's id, and that
-is written last. So the command can be interrupted anywhere, and run again.
+ZooKeeper starts anew with a tree built from the backup, the inventory and the brokers' disks. The
+start gate holds each broker until ZooKeeper knows the cluster id, which is written last. So no
+broker sees half a tree, and the command can be interrupted anywhere and run again.
 """
 
 from __future__ import annotations
@@ -50,14 +50,14 @@ STOPPED = 60.0  # seconds for a broker to be stopped
 READ = 1800.0  # seconds for a host to read the last segments of its copies
 WHOLE = 1800.0  # seconds for the brokers to recover their logs, and to be in sync
 SERVERS = "kafka.service standfast-guardian.service"
-# As a broker ends it waits for ZooKeeper, for ever. What it acknowledged is on its disk.
+# Kill the broker, which would wait for ZooKeeper for ever. What it acknowledged is on its disk.
 STOP = sh(
     f"{{ systemctl stop --no-block {SERVERS} 2>/dev/null; sleep 2; true; }}",
     "{ systemctl kill --signal=KILL kafka.service 2>/dev/null; true; }",
     f"{{ systemctl stop {SERVERS} 2>/dev/null; true; }}",
     "! pgrep -f '^/usr/bin/java .* kafka[.]Kafka '",
 )
-# An ensemble that began and was given nothing has an empty snapshot.
+# An ensemble that started and was never written to has only the empty snapshot.0.
 HOLDS = sh(
     f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
     "! -name snapshot.0 2>/dev/null | head -n 1"
@@ -65,7 +65,7 @@ HOLDS = sh(
 
 
 def main(file: str, yes: bool) -> int:
-    """Restore; returns the exit code: 0 all is in sync, 1 not, 2 asked nonsense, 130 Ctrl-C."""
+    """Restore, and return the exit code: 0 all is in sync, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("restore of"), tasks.console()
     try:
         before = {} if file == NONE else archive.unpack(Path(file).read_bytes(), file).tree
@@ -124,8 +124,8 @@ def _serving(cluster: Cluster) -> bool:
 
 
 def refusal(cluster: Cluster, serving: bool) -> Refused | None:
-    """Why ZooKeeper does not begin anew: what any voter still has is newer than a backup. Raises
-    OSError.
+    """Return why ZooKeeper must not start anew, or None. Any data that a voter still has is newer
+    than a backup. Raises OSError.
     """
     if serving:  # an earlier restore may have come so far
         if CLUSTER not in connect.registry(cluster):
@@ -145,7 +145,7 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
 
 
 def disks(cluster: Cluster) -> tuple[str, dict[int, dict[str, Copy]]]:
-    """The id of the brokers' cluster, and every broker's copies, by its number. Raises OSError."""
+    """Return the cluster id on the brokers' disks, and their replicas by id. Raises OSError."""
     line = f"if [ -e {META} ]; then grep ^cluster.id= {META}; standfast copies; fi"
     found, ids = {}, {}
     for name, answer in _everywhere(cluster, cluster.hosts, tool(line), READ).items():
@@ -161,7 +161,7 @@ def disks(cluster: Cluster) -> tuple[str, dict[int, dict[str, Copy]]]:
 
 
 def show(console: Console, made: Tree) -> None:
-    """What comes back, and what nobody knows."""
+    """Print what is restored, and the topics with unknown settings or without data."""
     states = [path for path in made.nodes if path.endswith("/state")]
     console.print(f"{len(states)} partitions are on the disks; the most complete copies lead")
     if made.unknown:
@@ -174,8 +174,8 @@ def show(console: Console, made: Tree) -> None:
 
 
 def begin(cluster: Cluster) -> None:
-    """Let every voter begin with an empty tree, all of them at once. Raises OSError."""
-    # Later than any epoch there was: one more disk that turns up with old data follows.
+    """Start all voters at once, each with an empty tree. Raises OSError."""
+    # The epoch exceeds all earlier ones, so a voter that turns up with old data follows.
     epoch = int(time.time() // 60)
     own, unit = f"{SETS}/zookeeper", "zookeeper.service"
     folders = f"{ZOOKEEPER} {SNAPSHOTS} {TRANSACTIONS} {SNAPSHOTS}/version-2"
@@ -230,5 +230,5 @@ def _start(cluster: Cluster, console: Console) -> int:
 def _everywhere(
     cluster: Cluster, names: Mapping[str, object], command: str, seconds: float
 ) -> dict[str, str]:
-    """What a command prints on each machine. Raises OSError where it fails on any."""
+    """Run a command on the machines, and return each output. Raises OSError if any fails."""
     return tasks.all_of(tasks.run_on(cluster, names, command, seconds))

@@ -17,17 +17,17 @@ if TYPE_CHECKING:
 ANSWER = 10.0  # seconds for an answer of ZooKeeper's
 ANY = -1  # whatever version a node has
 MOST, LARGEST = 200, 200_000  # nodes and bytes in a transaction: ZooKeeper's limit is 1 MB
-# What belongs to a moment: who is registered, what was asked for, who was told, who is in sync.
+# Transient nodes: registrations, pending requests, notifications, and changes of in-sync sets.
 MOMENTS = (
     "/zookeeper", "/brokers/ids", "/controller", "/controller_epoch", "/admin", "/config/changes",
     "/isr_change_notification", "/log_dir_event_notification", "/standfast/gates",
 )  # fmt: skip
-HIDDEN = ("/config/users", "/config/brokers")  # what it takes to recognise passwords is there
+HIDDEN = ("/config/users", "/config/brokers")  # these hold the passwords' hashes
 
 
 def read(servers: Iterable[str]) -> dict[str, Any]:
-    """Every node that outlasts a restart, by path, as ZooKeeper's leader has it: a JSON object, or
-    a text. Raises OSError.
+    """Return every node that outlasts a restart, by path, as ZooKeeper's leader has it. A node's
+    content is a JSON object or a text. Raises OSError.
     """
     from kazoo.exceptions import NoNodeError
 
@@ -42,7 +42,7 @@ def read(servers: Iterable[str]) -> dict[str, Any]:
                 try:
                     data, stat = content.get(timeout=ANSWER)
                     names = children.get(timeout=ANSWER)
-                except NoNodeError:  # it went meanwhile
+                except NoNodeError:  # deleted meanwhile
                     continue
                 if path != "/" and not stat.ephemeralOwner:
                     found[path] = _content(data or b"")
@@ -52,17 +52,17 @@ def read(servers: Iterable[str]) -> dict[str, Any]:
 
 
 def write(servers: Iterable[str], nodes: Mapping[str, Any], owner: str = "") -> None:
-    """Make these nodes, or give them this content. With TLS `owner` is the brokers' subject: they
-    alone may change what is made, and read what is hidden. Raises OSError.
+    """Create these nodes, or set their content. With TLS, `owner` is the brokers' subject: only
+    they may change the new nodes, and read the HIDDEN ones. Raises OSError.
     """
     from kazoo.security import READ_ACL_UNSAFE, make_acl
 
     contents = {path: _bytes(content) for path, content in nodes.items()}
     folders = {str(folder) for path in nodes for folder in PurePosixPath(path).parents}
-    paths = sorted({*folders, *nodes} - {"/"})  # a folder before what is in it
+    paths = sorted({*folders, *nodes} - {"/"})  # parents before children
     with _client(servers) as client:
         own = [make_acl("x509", owner, all=True)] if owner else None
-        if own:  # by default it would be the operator's, who makes it
+        if own:  # by default the nodes would belong to the operator, who creates them
             client.default_acl = [*own, *READ_ACL_UNSAFE]
         while paths:
             some, size = list[str](), 0
@@ -83,8 +83,8 @@ def write(servers: Iterable[str], nodes: Mapping[str, Any], owner: str = "") -> 
 
 
 def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -> None:
-    """Give every node to `owner`, the brokers' subject, as `write` makes them; "" opens it to
-    everybody. The nodes in `without` are deleted first. Raises OSError.
+    """Give every node the ACLs that `write` gives for `owner`, the brokers' subject; "" opens the
+    tree to everybody. The nodes in `without` are deleted first. Raises OSError.
     """
     from kazoo.exceptions import NoNodeError
     from kazoo.security import OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, make_acl
@@ -105,7 +105,7 @@ def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -
                 )
             paths = []
             for path, (given, children) in asked.items():
-                with suppress(NoNodeError):  # it went meanwhile
+                with suppress(NoNodeError):  # deleted meanwhile
                     given.get(timeout=ANSWER)
                     paths += [f"{path.rstrip('/')}/{name}" for name in children.get(timeout=ANSWER)]
             paths = [path for path in paths if path != "/zookeeper/config"]  # nobody may change it
@@ -125,7 +125,7 @@ def _client(servers: Iterable[str]) -> Iterator[KazooClient]:
 
 
 def _of_copies(path: str) -> bool:
-    """Whether it says which copies of a topic are in sync: only the disks know that later."""
+    """Whether the path holds a topic's in-sync sets, which a restore takes from the disks."""
     return path.startswith("/brokers/topics/") and path.endswith("/partitions")
 
 

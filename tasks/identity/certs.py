@@ -34,7 +34,7 @@ COLOURS = {DUE: "yellow", BAD: "bold red"}
 
 
 def main(as_json: bool) -> int:
-    """Show them; returns the exit code."""
+    """Show the certificates, and return the exit code."""
     cluster = begun("certs", "certificates of")
     found, unasked = look.everything(cluster)
     code = worst([*(one.code for one in found), *(BAD for _ in unasked)])
@@ -46,7 +46,7 @@ def main(as_json: bool) -> int:
 
 
 def begun(task: str, doing: str) -> Cluster:
-    """The cluster, which has certificates; ends with exit 2 where it has none."""
+    """Return the cluster. Exit with 2 if it has no `security`, with 1 if it is not on TLS yet."""
     cluster = connect.begin(doing)
     if not cluster.security:
         connect.die(f"{task}: {cluster.name} has no `security`: there are no certificates", code=2)
@@ -66,7 +66,7 @@ def as_object(
 
 
 def show(found: Sequence[Held], unasked: Mapping[str, str]) -> None:
-    """A table of all, and below it what is wrong, each with what to do."""
+    """Print a table of all certificates, and below it each fault with its remedy."""
     out, now = console(), datetime.now(UTC)
     table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
     for title in ("machine", "identity", "who", "until", "days left", "in use"):

@@ -12,8 +12,8 @@ from standfast.clients import IDENTITY
 
 
 def main(name: str) -> int:
-    """Print the folder with an application's identity, made or renewed where that is due. Returns
-    the exit code: 0, or 1 where it cannot be made, 2 where the inventory knows no such one.
+    """Print the folder with an application's identity, after making or renewing it if due. Exit
+    code: 0; 1 if it cannot be made; 2 if the inventory has no such application with a certificate.
     """
     cluster = connect.begin("identity")
     if not cluster.security:

@@ -26,8 +26,8 @@ Shown = Mapping[str, Mapping[str, str]]
 
 
 def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], dict[str, str]]:
-    """All certificates, this controller's first; and why machines could not be asked, by name.
-    `processes`: also whether the consumers' have read theirs, which takes some seconds.
+    """Return all certificates, this controller's first, and by machine why it could not be asked.
+    With `processes`, also check that each consumer has read its own, which takes some seconds.
     """
     seen = _machines(cluster)
     serve = servers(cluster, seen.machines)
@@ -50,8 +50,8 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
 
 
 def held_by(cluster: Cluster) -> Snapshot:
-    """The machines, with their certificates. Raises OSError where this controller's authorities did
-    not sign them: what it gave them would lock everybody else out.
+    """Return a snapshot of the machines' certificates. Raises OSError if this controller's
+    authorities did not sign them: new certificates from here would lock everybody else out.
     """
     signs, seen = authority.of(cluster), _machines(cluster)
     for name, machine in seen.machines.items():
@@ -68,7 +68,7 @@ def _machines(cluster: Cluster) -> Snapshot:
 
 
 def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError]:
-    """What asking/shown.py prints on each machine, of its own servers."""
+    """Run asking/shown.py on each machine for its own servers. Return its output or error."""
 
     def one(name: str) -> Shown:
         places = [p for of in listeners(cluster, cluster.managed[name]).values() for p in of]
@@ -78,7 +78,7 @@ def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError
 
 
 def here(cluster: Cluster, now: datetime) -> list[Held]:
-    """The authorities' certificates, and the identities that lie beside them."""
+    """Return the authorities' certificates, and those of the identities on this controller."""
     signs = authority.of(cluster)
     own = [(f"{name} authority", signs.certificates[name]) for name in (CLUSTER, APPLICATIONS)]
     own += [(i.name, (signs.folder / i.name / OWN).read_text("ascii")) for i in kept(cluster)]

@@ -1,7 +1,7 @@
-"""`fab renew`: certificates anew, now, and every server shows its own.
+"""`fab renew`: issue new certificates now, and wait until every server presents its own.
 
-All of it goes over SSH. So it works as well on the day after every certificate has ended, when
-nobody can connect to any server.
+The task needs SSH only. So it also works after every certificate has expired, when nobody can
+connect to any server.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tasks.identity.certs import begun, show
 from tasks.maintenance.machines import Machines
 
 ALL = "all"
-WAIT = 180.0  # seconds for the servers to show them: one that was down may have to start
+WAIT = 180.0  # seconds for the servers to present new certificates: one may have to start first
 EVERY = 1.0  # seconds between two looks
 
 
@@ -42,7 +42,7 @@ def main(which: str) -> int:
     try:
         with lock.Lock(cluster, cluster.present, "a renewal") as held:
             return _renew(cluster, here, there, held)
-    except (lock.Held, OSError) as error:  # or this controller cannot sign
+    except (lock.Held, OSError) as error:  # OSError: for example, this controller cannot sign
         connect.die(f"renew: {error}")
     except KeyboardInterrupt:
         print("standfast: renew: left at once; run it again", file=sys.stderr)
@@ -50,7 +50,7 @@ def main(which: str) -> int:
 
 
 def chosen(cluster: Cluster, which: str) -> tuple[list[Identity], dict[str, list[Identity]]]:
-    """The identities of this name that lie on this controller, and those on each machine."""
+    """Return the identities that `which` names: those on this controller, and by machine."""
 
     def of(ones: Sequence[Identity]) -> list[Identity]:
         return [one for one in ones if which in (ALL, one.name, one.common)]
@@ -78,10 +78,10 @@ def _renew(
     waiting = late(cluster, given)
     for old in before:
         if old.machine in given and old.identity in cluster.consumers and old.ended(began):
-            # It is refused since then, and would be for as long as it runs.
+            # The brokers refuse this consumer for as long as it runs with its expired one.
             unit = cluster.units(old.machine)[old.identity]
             connect.run(cluster, old.machine, f"systemctl restart --no-block {unit}")
-    # While certificates had ended the cluster is not whole, and no gate would open.
+    # After certificates expired the cluster is not healthy, and no gate would open.
     stopped = 0
     lacking = failed.keys() & cluster.nodes.keys()
     if not (waiting or lacking or any(old.ended(began) for old in before)):
@@ -95,21 +95,21 @@ def _renew(
 
 
 def give(cluster: Cluster, there: Mapping[str, Sequence[Identity]]) -> dict[str, OSError]:
-    """Make these identities anew, by machine. Returns where that failed, and why."""
+    """Renew these identities on their machines. Return the errors, by machine."""
     signs = authority.of(cluster)
 
     def one(name: str) -> None:
         signs.give(there[name], lambda command: connect.run(cluster, name, command))
         if "kafka" in (one.name for one in there[name]):
-            # The probe looks when it starts, and has the broker take what is new.
+            # At its start the probe makes the broker load a new certificate.
             connect.run(cluster, name, f"systemctl restart --no-block {UNITS['probe']}")
 
     return {name: why for name, why in connect.each(there, one).items() if why}
 
 
 def late(cluster: Cluster, names: Collection[str]) -> list[str]:
-    """Wait until every server of these machines shows the certificate that it has. Returns a
-    sentence for each of which that was not seen within `WAIT` seconds.
+    """Wait until every server of these machines presents the certificate in its files. Return a
+    sentence for each that did not within `WAIT` seconds.
     """
     for _ in turns(WAIT, EVERY):
         found, unasked = look.everything(cluster, processes=False)
@@ -125,8 +125,8 @@ def late(cluster: Cluster, names: Collection[str]) -> list[str]:
 
 
 def restart_consumers(cluster: Cluster, held: lock.Lock, again: str) -> int:
-    """Restart the consumers that show an old certificate, behind the roll's gates: librdkafka reads
-    its files once. `again` is the command that goes on with it. Returns a roll's exit code.
+    """Roll the consumers that present an old certificate: librdkafka reads its files only once.
+    `again` is the command that resumes the roll. Return the roll's exit code.
     """
     roll = _Consumers(cluster, rendered(cluster), ALL, WAIT, held)
     roll.again = again

@@ -4,8 +4,8 @@
     (the operator copies the applications' folders to their machines)
     fab authority --retire   the new sign the servers; nobody believes the old any more
 
-Nobody shows a certificate before all believe who signed it. Empty files in the successors' folder
-say how far that is, and a deploy follows them too. Each run first brings the machines there.
+No certificate is presented before everybody trusts its signer. Empty files in the successors'
+folder record the progress; deploys follow them too. Each run first brings the machines that far.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ END = "Does every application elsewhere run with its new folder? Any other is lo
 
 
 def main(retire: bool, yes: bool) -> int:
-    """Take the first step, or with `retire` the second. Returns the exit code: 0 done, 1 not, 2
-    asked nonsense, 130 Ctrl-C.
+    """Take the first step, or with `retire` the second. Return the exit code: 0 done, 1 not, 2
+    wrong usage, 130 Ctrl-C.
     """
     cluster = begun("authority", "authorities of")
     again = "fab authority --retire" if retire else "fab authority"

@@ -1,7 +1,7 @@
 """`fab reboot` and `fab patch`: a roll whose steps are whole machines.
 
-The loop, its lock, its gates and its journal are the roll's (tasks/roll/). Here is what differs:
-what is due, and how a machine is taken down and watched until it is well again.
+The loop, lock, gates and journal are the roll's (tasks/roll/). This module has what differs: which
+steps are due, and how a machine is taken down and watched until it is well again.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from tasks.roll.step import EVERY, Stepper, Stopped, Unwell
 
 NEEDS = Path(__file__).with_name("needs.py")
 ALL = "all"
-DOWN = 5.0  # seconds for the command that reboots a machine, which may take its answer with it
-INSTALL = 1800.0  # seconds for its packages
+DOWN = 5.0  # seconds for the reboot command, whose answer may be lost with the machine
+INSTALL = 1800.0  # seconds to install a machine's packages
 
 
 def reboot(host: str, yes: bool, wait: int) -> int:
@@ -64,7 +64,7 @@ def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> i
 def look(
     cluster: Cluster, names: Iterable[str], packages: bool = False
 ) -> dict[str, Needs | OSError]:
-    """What each machine needs, as it says itself; with `packages` also which upgrades."""
+    """Ask each machine what it needs; with `packages`, also which upgrades it has."""
     program = ["python3", "-c", NEEDS.read_text(), *(["--packages"] if packages else [])]
 
     def one(name: str) -> Needs:
@@ -75,7 +75,7 @@ def look(
 
 
 class Machines(Roll):
-    """What both have in common."""
+    """The base of Reboots and Patches: a roll that also asks the machines what they need."""
 
     packages = False  # whether apt is asked what it would upgrade
 
@@ -94,7 +94,7 @@ class Machines(Roll):
         self.needs: dict[str, Needs] = {}
 
     def look(self) -> Snapshot:
-        """As a roll's, and what the machines need; one that does not say is not due."""
+        """Take a snapshot, and ask the machines' needs. A silent machine is not due."""
         seen = super().look()
         found = look(
             self.cluster, [name for name in self.names if name in seen.machines], self.packages
@@ -103,7 +103,7 @@ class Machines(Roll):
         return seen
 
     def missing(self, seen: Snapshot) -> Iterable[tuple[str, str]]:
-        """A machine comes back with what it runs: what the inventory asks for waits for a roll."""
+        """Require no deploy: a machine comes back with the sets that it runs now."""
         return ()
 
     def following(self, left: Sequence[Due], seen: Snapshot) -> Due | None:
@@ -111,7 +111,7 @@ class Machines(Roll):
 
 
 class Reboots(Machines):
-    """Those machines that were not booted since this began, or since it was interrupted."""
+    """Reboots the machines not booted since this command, or an interrupted one, began."""
 
     task, over = "reboot", "every machine was booted since this began"
     since: float | None = None
@@ -130,13 +130,13 @@ class Reboots(Machines):
 
 
 class Patches(Machines):
-    """Those machines with packages to upgrade, or that run on what upgrades took away."""
+    """Patches the machines that have upgrades, or whose processes use replaced files."""
 
     task, over = "patch", "every package is the newest, and what runs uses it"
     packages = True
 
     def run(self, yes: bool) -> int:
-        """As a roll's, with the lists of packages asked for anew first."""
+        """Update the package lists, then run as a roll does."""
         update = sh(commands.unlocked(commands.UPDATE))
         for name, said in run_on(self.cluster, self.names, update, INSTALL).items():
             if isinstance(said, OSError):
@@ -148,7 +148,7 @@ class Patches(Machines):
 
 
 class Taker(Stepper):
-    """Takes the steps of whole machines; a service's is taken as in a roll."""
+    """Takes the steps for whole machines. It takes a service's step as a roll does."""
 
     was: MachineSeen | None = None  # the machine before its reboot
 
@@ -180,7 +180,7 @@ class Taker(Stepper):
         if not before or self.was is None:
             raise Stopped(f"{name} does not say how it is, and was left alone")
         until = time.monotonic() + self.wait
-        with suppress(OSError):  # whether it goes down is seen
+        with suppress(OSError):  # the loop below sees whether it goes down
             connect.run(self.cluster, name, commands.REBOOT, seconds=DOWN)
         while (now := self.boot(name)) in ("", before):
             self.view.waits(f"{name} to come back" if not now else f"{name} to go down")
@@ -202,7 +202,7 @@ class Taker(Stepper):
     def settle(self, step: Due) -> None:
         """Wait until all of a machine's services are well, with the sets that they had."""
         if step.service == PACKAGES:
-            return  # what runs on what is gone now is due next
+            return  # processes that use replaced files are due next
         if step.service != MACHINE:
             super().settle(step)
             return

@@ -1,4 +1,4 @@
-"""Looks at what a machine needs of its operator, on the machine itself; prints one JSON object.
+"""Print, as one JSON object, what this machine needs: upgrades, restarts or a reboot.
 
 Sent over SSH and run by the host's own Python as root: it changes nothing, and imports nothing but
 the standard library. argv[1:] are systemd units, after --packages where apt is to be asked too.
@@ -20,7 +20,7 @@ RUN = Path("/run/standfast")  # what each service started with: each start write
 
 
 def said(*command: str) -> str:
-    """What a command prints; nothing where it fails or is missing."""
+    """Return a command's output; "" if the command is missing or times out."""
     try:
         done = subprocess.run(
             command, capture_output=True, text=True, timeout=60, env={**os.environ, "LC_ALL": "C"}
@@ -31,8 +31,8 @@ def said(*command: str) -> str:
 
 
 def replaced(maps: str, java: str) -> list[str]:
-    """The files of packages that a process still uses, though others have taken their places;
-    `maps` is its /proc/PID/maps, `java` the Java that a start would take now, "" for none.
+    """Return the packages' files that a process still uses, though they were replaced. `maps` is
+    its /proc/PID/maps; `java` is the Java that a start would use now, or "".
     """
     found = re.findall(r"(/(?:usr|lib|lib64|bin|sbin)/\S+) \(deleted\)$", maps, re.MULTILINE)
     others = set(re.findall(r"(/\S+/bin/java)$", maps, re.MULTILINE)) - {java}
@@ -40,8 +40,8 @@ def replaced(maps: str, java: str) -> list[str]:
 
 
 def renewed(environment: str) -> list[str]:
-    """The certificate that a consumer was given since it started: it read the old one, and shows
-    that until its next start. `environment` is its /proc/PID/environ.
+    """Return a consumer's certificate file if it was renewed since the consumer started, which
+    presents the old one until its next start. `environment` is its /proc/PID/environ.
     """
     found = re.search(r"(?:^|\0)STANDFAST_IDENTITY=([^\0]+)", environment)
     if not found:
@@ -55,7 +55,7 @@ def renewed(environment: str) -> list[str]:
 
 
 def process(unit: str) -> list[str]:
-    """As replaced and renewed, of a unit's main process."""
+    """Return the replaced files and the renewed certificate of a unit's main process."""
     pid = said("systemctl", "show", "--value", "-p", "MainPID", unit)
     try:
         java = Path("/usr/bin/java")
@@ -68,7 +68,7 @@ def process(unit: str) -> list[str]:
 
 
 def look(units: list[str], packages: bool = True) -> dict[str, Any]:
-    """All of it; with `packages` also what apt would upgrade, which takes it seconds."""
+    """Return the machine's needs; with `packages` also apt's upgrades, which takes seconds."""
     upgrades = said("apt-get", "--simulate", "--with-new-pkgs", "upgrade") if packages else ""
     release, version = os.uname().release, os.uname().version
     image = said("dpkg-query", "-W", "-f", "${Version}", f"linux-image-{release}")

@@ -24,7 +24,7 @@ UNKNOWN = (2, 127)  # exit codes: no such subcommand, no such program
 
 
 def moment(task: str, since: str) -> float:
-    """What --since says, in Unix seconds. Ends with exit 2 where that is no time of the past."""
+    """Return --since in Unix seconds. Exit with 2 if it is no time in the past."""
     try:
         return (Asked.of("", since or "?", "").since or 0) / 1000
     except UserError as error:
@@ -32,13 +32,13 @@ def moment(task: str, since: str) -> float:
 
 
 def config(cluster: Cluster) -> Config:
-    """What the page must know of the inventory."""
+    """Return the page's configuration, rendered from the inventory."""
     return textfile.shaped(textfile.parsed(render.page(cluster), "page"), Config, "page")
 
 
 def sight(cluster: Cluster, since: float) -> Sight:
-    """The present and the events as the machines have them; the history as the first monitor that
-    has one does. That also knows what a dead machine told before it died.
+    """Gather current metrics and events from the machines, and the history from the first monitor
+    that has one. A monitor also knows what a dead machine reported before it died.
     """
     answers = connect.each(cluster.managed, lambda name: _ask(cluster, name, since))
     sights = {name: one for name, one in answers.items() if isinstance(one, Sight)}

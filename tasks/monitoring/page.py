@@ -16,7 +16,7 @@ from tasks.monitoring import gather
 
 
 def main(since: str, into: str) -> int:
-    """Write the page, and print its address. Returns 0, however the cluster is; ends with 1 where
+    """Write the page, and print its address. Return 0 whatever the cluster's state. Exit with 1 if
     the file cannot be written.
     """
     began = gather.moment("page", since)
@@ -40,9 +40,9 @@ def write(cluster: Cluster, since: float, path: Path | None = None) -> str:
 
 
 def serve() -> int:
-    """Serve it on loopback until Ctrl-C."""
+    """Serve the page on loopback until Ctrl-C."""
     cluster, address = connect.cluster(), f"{LOOPBACK}:{Monitor.ports['page']}"
-    try:  # before a lab's network is entered, which the browser is not in
+    try:  # bind before entering a lab's network, which the browser cannot reach
         server = Server(address, gather.config(cluster), partial(gather.sight, cluster))
     except Failure as error:
         connect.die(f"page: {error}; does another `fab page --serve` run?")

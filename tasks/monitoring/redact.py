@@ -12,9 +12,9 @@ from cluster.model import Cluster, Script
 from connect import authority
 
 GONE = "[removed]"
-SHORTEST = 8  # characters of a command's argument that is taken for a secret wherever it stands
+SHORTEST = 8  # a command's argument of this many characters counts as a secret everywhere
 NAMED = r"(?:password|passwd|passphrase|secret|token|(?:api|access|secret)[_.-]?key|jaas\.config)"
-# What the first group matches stays.
+# The text that a pattern's group matches is kept.
 SHAPES = re.compile(
     "|".join(
         (
@@ -47,7 +47,7 @@ def known(cluster: Cluster) -> set[str]:
 
 
 def redacted(text: str, secrets: Iterable[str]) -> str:
-    """The text without them, also as JSON and an address write them."""
+    """Remove the secrets, also JSON-escaped or URL-encoded, and whatever matches SHAPES."""
     forms = {form for s in secrets for form in (s, json.dumps(s)[1:-1], quote(s, safe=""))}
     for form in sorted(forms, key=len, reverse=True):
         text = text.replace(form, GONE)
@@ -55,7 +55,7 @@ def redacted(text: str, secrets: Iterable[str]) -> str:
 
 
 def in_tree(tree: Any, secrets: Iterable[str]) -> Any:
-    """Lists and mappings with each text redacted, and each command without its arguments."""
+    """Redact each text in nested lists and mappings, and drop each command's arguments."""
     if isinstance(tree, dict):
         return {
             key: [of[0], GONE]

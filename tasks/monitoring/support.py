@@ -28,10 +28,10 @@ from tasks.monitoring import gather, redact, timeline
 from tasks.status import status
 
 SECONDS = 180.0  # for one command on a machine
-LINES = 200_000  # the latest of a machine's journal
+LINES = 200_000  # of a machine's journal: the latest
 UNITS = "-u 'kafka*' -u zookeeper -u 'standfast-*' -u 'consumer-*'"
 JOURNAL = "journalctl --quiet --no-pager --utc --output=short-iso-precise"
-# Of a script's set nothing but what Standfast rendered: its code is the user's.
+# Of a script's set, take only the files that Standfast rendered: the code is the user's.
 RENDERED = (
     r"'.*/(.*\.(service|nft)|(server|zookeeper|consumer|producer)\.properties"
     r"|(probe|guardian|collector|topics)\.toml)'"
@@ -45,7 +45,7 @@ warnings, its settings (files.txt), the notes of rolls, guardian and alarms, and
 
 
 def commands(since: float) -> dict[str, str]:
-    """What is asked of each machine, by the file that it becomes."""
+    """Return the commands to run on each machine, by the archive's file for their output."""
     journal = f"{JOURNAL} --since=@{since:.0f}"
     files = f"find {SETS}/*/current/ -regextype egrep -regex {RENDERED} -perm -o=r"
     return {
@@ -60,8 +60,8 @@ def commands(since: float) -> dict[str, str]:
 
 
 def main(since: str, into: str) -> int:
-    """Write the archive, and print its path. Returns 0, also where machines are dead: the archive
-    says which. Ends with 1 where there is none.
+    """Write the archive, and print its path. Return 0 even if machines are dead: the archive names
+    them. Exit with 1 if no archive can be made.
     """
     began = gather.moment("support", since)
     cluster = connect.begin("support archive of")

@@ -26,7 +26,7 @@ STYLES = {
 
 
 def main(since: str, as_json: bool) -> int:
-    """Print it. Returns 0, or 1 where a machine could not be read."""
+    """Print the timeline. Return 0, or 1 if a machine could not be read."""
     began = gather.moment("timeline", since)
     cluster = connect.begin("timeline of")
     sight = gather.sight(cluster, began)

@@ -65,7 +65,7 @@ def main(as_json: bool) -> int:
         cluster = connect.begin("plan for")
         try_clients.check(cluster)
         sets = rendered(cluster)
-    except SystemExit:  # its sentence is said; 2 would mean that there is something to do
+    except SystemExit:  # the error is printed; exit 2 would mean that there is something to do
         return 1
     seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
     found = plan(cluster, sets, seen, topics(sets, seen))
@@ -77,8 +77,8 @@ def main(as_json: bool) -> int:
 
 
 def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
-    """How the cluster's topics differ from the inventory's. Of a cluster that was never started,
-    all are missing; where they cannot be read the plan says so.
+    """Return how the cluster's topics differ from the inventory's. In a cluster that never started
+    all are missing. Unreadable topics give no differences; the plan reports them.
     """
     if seen.served("kafka") and (seen.topics.complaint or seen.topics.unset):
         return []
@@ -87,7 +87,7 @@ def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
 
 
 def following(found: Plan) -> str:
-    """What to type next; nothing where nothing is to be done."""
+    """Return the command to type next, or "" if there is nothing to do."""
     if any(refusal.what in STANDS for refusal in found.refused):
         return "fab status: it says who comes back next, and how"
     if found.refused:
@@ -100,7 +100,7 @@ def following(found: Plan) -> str:
 
 
 def kinds(steps: Iterable[Step]) -> dict[str, list[Step]]:
-    """The steps by what they mean for the process."""
+    """Group the steps by their effect on the process (KINDS)."""
     found: dict[str, list[Step]] = {kind: [] for kind in KINDS}
     for step in steps:
         kind = "applied" if step.changes else "links"
@@ -172,7 +172,7 @@ class _Sheet:
 
 
 def show(found: Plan, out: Console) -> None:
-    """Print the plan in the order in which things would happen, and last what forbids it."""
+    """Print the plan in the order in which things would happen, and the refusals last."""
     sheet = _Sheet(out)
     _show_deploy(sheet, found)
     _show_roll(sheet, found.steps)

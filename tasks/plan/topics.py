@@ -12,8 +12,8 @@ from standfast.topics import plan
 
 
 def differences(sets: Iterable[FileSet], seen: TopicsSeen) -> list[plan.Change]:
-    """What the topics that were seen lack, and the rights and quotas of applications; `sets` are a
-    broker's.
+    """Return the changes that the topics and the applications' ACLs, quotas and passwords need.
+    `sets` must include a broker's.
     """
     listed = next(s.files["topics.toml"] for s in sets if s.service == "topics")
     actual = {

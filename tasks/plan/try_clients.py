@@ -1,7 +1,7 @@
-"""Makes every client that the inventory describes, unconnected, before anything is deployed.
+"""Create every client that the inventory describes, unconnected, before anything is deployed.
 
-librdkafka itself judges their settings: what it refuses, a collector would die of at its start, or
-at its first dead letter months later.
+librdkafka itself checks the settings. A setting that it refuses would otherwise kill a collector at
+its start, or at its first dead letter months later.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from standfast.errors import UserError
 
 
 def check(cluster: Cluster) -> None:
-    """End with a sentence for each client that cannot be made, and exit 2."""
+    """Exit with 2 and a sentence for each client that cannot be created, if there is any."""
     if wrong := problems(cluster):
         connect.die("\n".join(f"{cluster.path}: {one}" for one in wrong), code=2)
 
 
 def problems(cluster: Cluster) -> list[str]:
-    """A sentence for each client of `cluster` that librdkafka does not make, with its place."""
+    """Return a sentence, with the inventory's key, for each client that librdkafka refuses."""
     found = []
     try:
         clients.producer(_values(producer_settings(cluster)), [])
@@ -36,7 +36,7 @@ def problems(cluster: Cluster) -> list[str]:
 
 
 def _values(rows: list[Setting]) -> dict[str, str]:
-    """As the client gets them, without the names of files, which lie on the hosts."""
+    """Return the client's settings, except file locations: those files are on the hosts."""
     return {row.name: row.value for row in rows if not row.name.endswith(".location")}
 
 

@@ -14,9 +14,9 @@ from tasks.recovery import ensemble
 
 
 def main(host: str, dry: bool, rate: str, yes: bool) -> int:
-    """Add a host; returns the exit code. `rate` is a size, for a second."""
+    """Add a host, and return the exit code. `rate` is the throttle, as a size per second."""
     cluster, console = connect.begin("add to"), tasks.console()
-    # One that is down for days keeps no copy: it could not be filled, and nobody misses it then.
+    # A host that is down for days gets no replica: none could be filled, and none is then missed.
     there = cluster.there(cluster.hosts)
     ensemble.chosen(cluster, "add", host, there)
     movement = Movement(cluster, console, planner(spread, there.values()), rate_of("add", rate))
@@ -33,7 +33,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
         if (bare or moves) and not tasks.may(cluster, yes, "add", "Go on?"):
             return 1
         if bare:
-            deploy(cluster)  # the others get files with it in them, and restart nothing
+            deploy(cluster)  # the other machines get files that name it; nothing restarts
         with Lock(cluster, cluster.present, "an addition") as lock:
             movement.run(lock)
     console.print(

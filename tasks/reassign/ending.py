@@ -29,7 +29,7 @@ def ending(task: str, host: str) -> Iterator[None]:
 
 
 def rate_of(task: str, text: str) -> int:
-    """The bytes a second in an option; exit 2 where it is no size."""
+    """Parse --rate into bytes per second. Exit with 2 if it is no size."""
     try:
         return parse_size(text)
     except ValueError as error:

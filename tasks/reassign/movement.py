@@ -1,8 +1,8 @@
-"""Moves copies from broker to broker, a few partitions at a time, until nothing is left to do.
+"""Reassign replicas between brokers, a few partitions at a time, until nothing is left to do.
 
-Each turn asks the cluster where its copies lie and plans anew, so it goes on from wherever it was
-interrupted. Kafka fills a new copy before it takes an old one away; what is half-way when somebody
-interrupts is taken back.
+Each turn asks the cluster where its replicas are and plans anew, so an interrupted run resumes.
+Kafka fills a new replica before it removes an old one. An interruption cancels the reassignments
+that are under way.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from tasks.roll.step import Stopped
 
 EVERY = 1.0  # seconds between two looks
 GATE = 60.0  # seconds for the cluster to be whole before a step
-STILL = 300.0  # seconds without a byte or a partition more, after which a step is taken back
+STILL = 300.0  # seconds without progress, after which a step is cancelled
 
 Plan = Callable[[list[Copies]], list[Move]]
 
@@ -44,8 +44,8 @@ Plan = Callable[[list[Copies]], list[Move]]
 def planner(
     how: Callable[[list[Copies], dict[int, str]], list[Move]], hosts: Iterable[Host]
 ) -> Plan:
-    """The plan that places all copies on these hosts, by `spread` or by `drain`. It raises Stopped
-    where a topic keeps more copies than there are hosts.
+    """Return the plan that places all replicas on `hosts`, by `spread` or `drain`. The plan raises
+    Stopped if a topic has more replicas than there are hosts.
     """
     racks = {host.broker_id: host.rack for host in hosts}
 
@@ -58,8 +58,8 @@ def planner(
 
 
 class Movement:
-    """Copies on their way, as `plan` has them; no broker copies more than `rate` bytes a second. Of
-    the host that is `leaving` nothing is expected. Methods raise Stopped, OSError and Declined.
+    """Carries out the reassignments of `plan`, throttled to `rate` bytes a second per broker. The
+    host that is `leaving` may be ill. Methods raise Stopped, OSError and Declined.
     """
 
     def __init__(
@@ -71,12 +71,12 @@ class Movement:
     # --- what is seen ---
 
     def look(self) -> Snapshot:
-        """The brokers and the topics."""
+        """Take a snapshot of the brokers and the topics."""
         return snapshot(ask.everything(self.cluster, {}, ("registry", "brokers", "topics")))
 
     def whole(self, but: Host | None = None) -> Snapshot:
-        """A look at a cluster in which all brokers live, and no partition lacks a copy. Of `but`
-        nothing is expected either.
+        """Wait until all brokers live and all replicas are in sync, and return that snapshot. The
+        host `but`, or else the leaving one, may be ill. Raises Stopped after GATE seconds.
         """
         but = but or self.leaving
         for _ in turns(GATE, EVERY):
@@ -88,13 +88,13 @@ class Movement:
         raise Stopped(f"the cluster was not whole within {GATE:.0f} s", found)
 
     def planned(self, seen: Snapshot) -> list[Move]:
-        """What is left to be moved. Raises Stopped where a disk would not hold it."""
+        """Return the moves that are left. Raises Stopped if a disk would not hold them."""
         if why := seen.registry.complaint or seen.topics.complaint:
             raise OSError(why)
         disks = self.disks(seen.registry.brokers)
         sizes = Counter[Place]()
         for disk in disks.values():
-            sizes |= Counter(disk.copies)  # the largest of each partition's
+            sizes |= Counter(disk.copies)  # a partition's size is its largest replica's
         partitions = [
             Copies(name, number, partition.replicas, sizes[name, number])
             for name, topic in seen.topics.topics.items()
@@ -105,7 +105,7 @@ class Movement:
         moves = self.plan([of for of in partitions if of.topic != canary])
         own = [of for of in partitions if of.topic == canary]
         moves += in_turn(own, stay, self.cluster.dead_brokers)
-        # A broker that is not there yet has what the inventory declares.
+        # For a broker that does not run yet, assume the disk that the inventory declares.
         declared = {h.broker_id: self.cluster.disk_of(h) for h in self.cluster.hosts.values()}
         room = {broker: (size, size) for broker, size in declared.items()}
         room |= {broker: (disk.size, disk.free) for broker, disk in disks.items()}
@@ -114,7 +114,7 @@ class Movement:
         return moves
 
     def disks(self, brokers: Collection[int]) -> dict[int, Disk]:
-        """What lies on the disks of these brokers."""
+        """Return these brokers' disks with their replicas' sizes, by broker id."""
         ids = {n: h.broker_id for n, h in self.cluster.hosts.items() if h.broker_id in brokers}
         found = connect.each(ids, lambda name: reassignments.disk(self.cluster.brokers[name]))
         return {ids[name]: disk for name, disk in tasks.all_of(found).items()}
@@ -127,7 +127,7 @@ class Movement:
     # --- what is done ---
 
     def run(self, lock: Lock) -> None:
-        """Move all that is planned, after what somebody began before."""
+        """Finish the reassignments that were begun earlier, then make all planned moves."""
         columns = (TextColumn("{task.description}"), BarColumn(), TimeRemainingColumn())
         with Progress(*columns, console=self.console, transient=True) as bar:
             task, done, began = bar.add_task("", total=None), 0, time.monotonic()
@@ -144,8 +144,8 @@ class Movement:
             elect_preferred(self.cluster, self.look().topics)
 
     def finish(self) -> None:
-        """Take away limits that were left, and see what is under way to its end; take back what
-        waits for a broker that is away.
+        """Remove leftover throttles, and see the running reassignments to their end. Cancel those
+        that wait for a broker that is away.
         """
         lift(self.cluster)
         seen, lost, going = self.look(), [], []
@@ -165,7 +165,7 @@ class Movement:
             self.step(going, seen, lambda _: None)
 
     def step(self, moves: list[Move], seen: Snapshot, progress: Callable[[int], object]) -> None:
-        """Move these, and wait until they are where they belong; `progress` is told the bytes."""
+        """Make the moves and wait for them; cancel them on error. `progress` gets the bytes."""
         filled = {(move.of.topic, move.of.number): move.filled for move in moves}
         with throttled(self.cluster, copied(moves, seen.registry.brokers), self.rate):
             try:

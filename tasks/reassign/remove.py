@@ -1,4 +1,4 @@
-"""`fab remove HOST`: the other brokers take over its copies, and then it is stopped."""
+"""`fab remove HOST`: the other brokers take over the host's replicas, then the host is stopped."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tasks.reassign.screen import show
 from tasks.recovery import ensemble
 
 STOP = 180.0  # seconds for its services to end
-# All that Standfast put on a machine but packages, users, and what its consumers stored.
+# Remove all that Standfast put on a machine, except packages, users and the consumers' data.
 CLEAN = (
     f"{{ systemctl stop {FIREWALL} 2>/dev/null && systemctl disable --quiet {FIREWALL} || true; }}",
     f"find /etc -lname '{SETS}/*' -delete",
@@ -31,7 +31,7 @@ CLEAN = (
 
 
 def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
-    """Remove a host; returns the exit code. `rate` is a size, for a second."""
+    """Remove a host, and return the exit code. `rate` is the throttle, as a size per second."""
     cluster, console = connect.begin("removal from"), tasks.console()
     ensemble.chosen(cluster, "remove", host, cluster.hosts)
     leaving = cluster.hosts[host]
@@ -63,7 +63,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
 
 
 def _stop(cluster: Cluster, console: Console, host: str, clean: bool) -> None:
-    """Stop a host's services for good, the consumers first. Raises OSError where one goes on."""
+    """Stop a host's services for good, consumers first. Raises OSError if one does not stop."""
     try:
         there = connect.run(cluster, host, sh(f"ls {SETS} 2>/dev/null || true")).split()
     except OSError as error:

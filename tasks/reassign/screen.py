@@ -14,8 +14,8 @@ from cluster.words import listed, ranges
 
 
 def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], rate: int) -> None:
-    """The moves, their bytes, and about how long they take; `name` is a broker's, `rate` in bytes a
-    second.
+    """Print the moves, their bytes and their minimum duration. `name` maps a broker id to its host;
+    `rate` is in bytes a second.
     """
     if not moves:
         console.print("every copy lies where it should")

@@ -1,10 +1,10 @@
-"""Sets the limits of cluster/reassignment/throttle.py on a running Kafka, and takes them away.
+"""Set and remove replication throttles (cluster/reassignment/throttle.py) on a running Kafka.
 
     with throttled(cluster, {"trades": {0: ([1, 2, 3], [4])}}, rate=RATE):
         ...                                      # partition 0 is copied to broker 4
 
-Whoever was killed left limits behind. So `lift()` takes away what is seen, whoever set it;
-each task that copies calls it at its start and at its end.
+A task that was killed leaves its throttles behind. So `lift()` removes every throttle, whoever set
+it. Each task that copies replicas calls `lift()` at its start and at its end.
 """
 
 from __future__ import annotations
@@ -20,17 +20,17 @@ from cluster.observed import snapshot
 from cluster.reassignment.throttle import RATES, limited_brokers, limited_topics, limits
 from tasks.roll.dynamic import Declined, alter, alter_topic
 
-RATE = 32_000_000  # bytes a second that a broker copies from others, and as much for them
-AGAIN = 3  # attempts to take a limit away: a controller may have died just now
-PAUSE = 1.0  # seconds between two
+RATE = 32_000_000  # bytes a second that a broker may fetch, and may send, for new replicas
+AGAIN = 3  # attempts to remove a throttle: a controller may have died just now
+PAUSE = 1.0  # seconds between two attempts
 
 Copied = Mapping[str, Mapping[int, tuple[Collection[int], Collection[int]]]]
 
 
 @contextmanager
 def throttled(cluster: Cluster, copied: Copied, rate: int = RATE) -> Iterator[None]:
-    """While this lasts, partitions (by topic and number) are copied from some brokers to others
-    with `rate` bytes a second for each broker at most. Raises Declined.
+    """Throttle replication to `rate` bytes a second per broker inside the block. `copied` has the
+    source and target brokers by topic and partition. Raises Declined.
     """
     sides = [side for partitions in copied.values() for two in partitions.values() for side in two]
     try:
@@ -44,7 +44,7 @@ def throttled(cluster: Cluster, copied: Copied, rate: int = RATE) -> Iterator[No
 
 
 def lift(cluster: Cluster) -> list[str]:
-    """Take away every limit that is seen. Returns why some may be left; empty where none is."""
+    """Remove every throttle. Return the reasons why some may be left, or an empty list."""
     why: list[str] = []
     for attempt in range(AGAIN):
         time.sleep(PAUSE if attempt else 0)

@@ -29,7 +29,7 @@ class NoQuorum(OSError):
     """No ZooKeeper serves; `next` is the line that says what to do."""
 
     def __init__(self, hosts: Sequence[str]) -> None:
-        """`hosts`: those whose ZooKeeper answers, and waits for others."""
+        """`hosts` are the hosts whose voter answers, and waits for a quorum."""
         super().__init__("no ZooKeeper serves: there is no quorum, or none is in reach")
         self.next = "fab status"
         if hosts:
@@ -38,8 +38,8 @@ class NoQuorum(OSError):
 
 
 def look(cluster: Cluster, after: int | None = None, at: int | None = None) -> dict[str, Sight]:
-    """Every voter's machine, all at once. `after`: name the changes that it holds after that
-    transaction; `at`: tell the checksum of this one.
+    """Look at every voter's machine at once. With `after`, list each voter's changes after that
+    transaction. With `at`, report the checksum of that transaction.
     """
 
     def one(name: str) -> Sight:
@@ -79,7 +79,7 @@ def _ports(cluster: Cluster, voter: Voter) -> list[int]:
 
 
 def step(cluster: Cluster, host: str, *words: str, seconds: float = STEP) -> str:
-    """`standfast ensemble …` on a machine; what it prints. Raises OSError."""
+    """Run `standfast ensemble …` on a machine, and return its output. Raises OSError."""
     line = shlex.join(["standfast", "ensemble", *words])
     return connect.run(cluster, host, tool(line), seconds)
 
@@ -105,8 +105,8 @@ def serves(cluster: Cluster, host: str, voters: Iterable[int]) -> None:
 
 
 def serving(cluster: Cluster) -> list[str]:
-    """The voters that serve, as "host:port": a client that is given a dead one's address may wait
-    for it. Raises NoQuorum where none does.
+    """Return the voters that serve, as "host:port". Dead ones are left out because a client may
+    wait for them. Raises NoQuorum if none serves.
     """
 
     def mode(name: str) -> str:
@@ -120,7 +120,7 @@ def serving(cluster: Cluster) -> list[str]:
 
 
 def until(there: Callable[[], str], seconds: float, what: str) -> None:
-    """Wait until `there` says nothing any more. Raises OSError, with what it said last."""
+    """Wait until `there` returns "". Raises OSError with its last answer after `seconds`."""
     for _ in turns(seconds, EVERY):
         if not (why := there()):
             return
@@ -133,12 +133,12 @@ def refuse(task: str, refused: Refused) -> NoReturn:
 
 
 def me() -> str:
-    """Who does it, for the record."""
+    """Return user@machine, for the record."""
     return f"{getpass.getuser()}@{platform.node()}"
 
 
 def chosen(cluster: Cluster, task: str, host: str, of: Iterable[str]) -> None:
-    """End with exit 2 where there is no such host."""
+    """Exit with 2 if `host` is not among `of`."""
     known = list(of)
     if host not in known:
         connect.die(f"{task}: {host}: no such host; there are {', '.join(known)}", code=2)

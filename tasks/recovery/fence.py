@@ -11,8 +11,8 @@ SECONDS = 60.0  # for a fence command
 
 
 def switch_off(cluster: Cluster, name: str, task: str) -> None:
-    """Run a machine's fence command. What fails ends the task: nobody knows then whether the
-    machine is off.
+    """Run a machine's fence command. Exit with 1 if it fails, because the machine may then still be
+    running.
     """
     try:
         done = subprocess.run(

@@ -1,9 +1,9 @@
-"""`fab last-stand HOST`: make the voters that are left ZooKeeper's ensemble, though they are few.
+"""`fab last-stand HOST`: narrow ZooKeeper's ensemble to the surviving voters, a minority.
 
-By an operator's hand alone: it is right only while the machines that are left out stay off. It
-shows what it can know and what it cannot, has those machines switched off (the inventory's `fence`
-commands, or the operator's word for each by name), copies ZooKeeper's data, and narrows the
-ensemble. The guardian then sees a single broker, and lets it take writes alone.
+Only an operator starts this: it is safe only while the other machines stay off. The task shows what
+it knows and what it cannot know. It has those machines switched off (by the inventory's `fence`
+commands, or on the operator's word for each), copies ZooKeeper's data, and narrows the ensemble.
+The guardian then sees a single broker, and lets it take writes alone.
 """
 
 from __future__ import annotations
@@ -39,14 +39,14 @@ from tasks.recovery.fence import switch_off
 
 WRITES = 60.0  # seconds for the brokers that are left to take writes
 ANSWER = 3.0  # seconds for a broker to say what it knows
-OFF = (  # what to say where nobody can be asked
+OFF = (  # the hint when there is no terminal to ask at
     "name the machines that are switched off and will stay so: --off kafka1,kafka2 (with fence "
     "commands for all: --yes)"
 )
 
 
 def main(host: str, off: str, yes: bool) -> int:
-    """Begin a last stand; returns the exit code: 0 the rest takes writes, 1 not, 2 asked nonsense,
+    """Begin a last stand. Return the exit code: 0 the survivors take writes, 1 not, 2 wrong usage,
     130 Ctrl-C.
     """
     cluster, console = connect.begin("last stand of"), tasks.console()
@@ -72,7 +72,7 @@ def _begin(
     if record and all(not seen[name].complaint for name in _names(cluster, record)):
         if forks := elsewhere(record, seen):
             ensemble.refuse("last-stand", forks)
-        return _narrow(cluster, console, record, seen)  # brought to its end, if it was interrupted
+        return _narrow(cluster, console, record, seen)  # finish an interrupted last stand
     plan = last_stand(cluster, host, seen)
     if isinstance(plan, Refused):
         ensemble.refuse("last-stand", plan)
@@ -121,8 +121,8 @@ def _names(cluster: Cluster, record: Narrowed) -> list[str]:
 
 
 def _brokers(cluster: Cluster, voters: Iterable[str]) -> list[str]:
-    """The hosts whose brokers go on: those of the voters that are left, and of those that have no
-    voter the ones that answer.
+    """Return the hosts whose brokers go on: the hosts of the surviving `voters`, and the hosts
+    without a voter whose broker answers.
     """
     alone = {n: f"{h.address}:{cluster.ports.kafka}" for n, h in cluster.hosts.items()
              if n not in cluster.voters}  # fmt: skip
@@ -131,8 +131,8 @@ def _brokers(cluster: Cluster, voters: Iterable[str]) -> list[str]:
 
 
 def _deregister(cluster: Cluster, alive: list[str], record: Narrowed) -> None:
-    """Take the registrations of the dead out: they are off, and nobody need wait for the end of
-    their sessions, which is what remains where this fails.
+    """Delete the dead brokers' registrations, to save waiting for their sessions to expire. If this
+    fails, the sessions still expire.
     """
     server = f"{cluster.voters[alive[0]].address}:{cluster.ports.zookeeper}"
     for host in cluster.hosts.values():
@@ -143,8 +143,8 @@ def _deregister(cluster: Cluster, alive: list[str], record: Narrowed) -> None:
 
 
 def writing(cluster: Cluster, alive: list[str], again: bool = False) -> None:
-    """Wait until these brokers are registered and, where it is one, it takes writes alone. `again`:
-    it began before, and others may have come back.
+    """Wait until these brokers are registered and, if there is only one, it takes writes alone.
+    `again` says that the last stand began earlier, so other brokers may have come back.
     """
     wanted = {cluster.hosts[name].broker_id for name in alive}
     voters = [
@@ -174,7 +174,7 @@ def writing(cluster: Cluster, alive: list[str], again: bool = False) -> None:
 
 
 def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
-    """What is known, and what is not."""
+    """Print the surviving and the silent voters, the partitions in sync, and what is unknown."""
     hosts = _brokers(cluster, plan.voters)
     console.print(f"left:    {listed(plan.voters)}, ZooKeeper's data up to epoch {plan.epoch}")
     console.print(f"silent:  {listed(plan.dead)}")
@@ -195,8 +195,8 @@ def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
 
 
 def _told(cluster: Cluster, hosts: list[str]) -> tuple[Places, Places] | None:
-    """The partitions in sync on these hosts, and those that are not, as a broker there was told;
-    None where none of them answers.
+    """Return the partitions that are in sync on these hosts and those that are not, by the metadata
+    of a broker there. Return None if no such broker answers.
     """
     alive = {cluster.hosts[name].broker_id for name in hosts}
     for name in hosts:
@@ -216,7 +216,7 @@ def _told(cluster: Cluster, hosts: list[str]) -> tuple[Places, Places] | None:
 
 
 def _left_offline(cluster: Cluster, alive: list[str]) -> Places:
-    """The partitions without a leader that lives, once it has settled."""
+    """Return the partitions that have no in-sync replica on the `alive` hosts."""
     told = _told(cluster, alive)
     return told[1] if told else {}
 
@@ -226,8 +226,8 @@ def _count(found: Places) -> int:
 
 
 def _fenced(cluster: Cluster, console: Console, plan: Narrow, off: list[str], yes: bool) -> None:
-    """Each of the dead is off: by its fence command, or by the operator's word. Nobody is switched
-    off before all that has to be typed is typed.
+    """Make sure that each dead machine is off, by its fence command or the operator's word; or
+    exit. No fence command runs before the operator has answered every question.
     """
     by_hand = [name for name in plan.dead if not cluster.voters[name].fence]
     if by_hand and sorted(off) not in (sorted(by_hand), sorted(plan.dead)):

@@ -1,8 +1,8 @@
 """`fab rejoin HOST`: bring a machine back into an ensemble that a last stand narrowed.
 
-One at a time. Its ZooKeeper data are put aside, since they are from before: it starts empty and
-gets its leader's. Kafka's data are kept: its broker cuts them back to where the leaders' epochs
-part, and fetches the rest. The last one restores the inventory's ensemble.
+Machines rejoin one at a time. The voter's outdated data are put aside: it starts empty and gets the
+leader's. Kafka's data are kept: the broker truncates them to where the leader epochs diverge, and
+fetches the rest. The last machine to rejoin restores the inventory's ensemble.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ IN_SYNC = 600.0  # seconds for a broker to have fetched what it missed
 
 
 def main(host: str, discard: bool) -> int:
-    """Bring one back; returns the exit code: 0 it is back, 1 not, 2 asked nonsense, 130 Ctrl-C."""
+    """Rejoin a host. Return the exit code: 0 it is back, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("rejoin of"), tasks.console()
     ensemble.chosen(cluster, "rejoin", host, cluster.voters)
     with ending("rejoin", f"fab rejoin {host}"):
@@ -46,7 +46,7 @@ def _rejoin(
     number = cluster.voters[host].zookeeper_id
     numbers = tuple(sorted({*plan.record.voters, number}))
     wider = replace(plan.record, voters=numbers)
-    # While those that serve restart they are out of reach: no gate may find nobody then.
+    # Mark the other voters as left out: their start gates reach nobody while the ensemble restarts.
     for name, at in seen.items():
         if not at.complaint and name != host and name not in plan.voters:
             ensemble.step(cluster, name, "leave-out")
@@ -54,10 +54,10 @@ def _rejoin(
         if plan.lost:
             console.print(f"{host}: {len(plan.lost)} changes that only it holds are put aside")
         console.print(f"{host}: its ZooKeeper data are put aside")
-        # Of two voters both must vote: the one with the tree leads, and gives it to the other.
+        # With two voters both must vote. The one with the tree leads, and sends it to the other.
         ensemble.step(cluster, host, "wipe", *(["--vote"] if len(plan.voters) == 1 else []))
-    # It first, then those that follow, the leader last: at every moment a majority of the old
-    # ensemble and one of the new share a voter.
+    # Restart the new voter first, then the followers, the leader last. So at every moment a
+    # majority of the old ensemble and one of the new share a voter.
     order = sorted(plan.voters, key=lambda name: seen[name].mode == "leader")
     moved: list[str] = []
     try:
@@ -69,8 +69,8 @@ def _rejoin(
             console.print(f"{name}: ZooKeeper starts with {len(numbers)} voters")
             ensemble.narrow(cluster, name, wider)
             moved.append(name)
-            # It follows with the tree before the others count it, but where one alone has it: then
-            # both are needed.
+            # The new voter must follow, with the tree, before the others count it. The exception is
+            # a single old voter: then a quorum needs both.
             if name != host or len(order) > 1:
                 ensemble.serves(cluster, name, numbers)
         ensemble.serves(cluster, host, numbers)
@@ -91,7 +91,7 @@ def _rejoin(
 def _put_back(
     cluster: Cluster, console: Console, moved: list[str], seen: Mapping[str, Sight]
 ) -> None:
-    """Those that serve no more with the one that came go on with the ensemble that they had."""
+    """After a failed rejoin, give the `moved` voters back the ensemble that they had."""
     for name in moved:
         if record := seen[name].record:
             console.print(f"{name}: goes back to {len(record.voters)} voters")
@@ -102,7 +102,7 @@ def _put_back(
 
 
 def _broker(cluster: Cluster, console: Console, host: str) -> None:
-    """Wait until a host's broker runs and is in sync in every partition that it has a copy of."""
+    """Start a host's services, and wait until all replicas of its broker are in sync."""
     began = time.monotonic()
     units = list(cluster.units(host).values())
     connect.run(cluster, host, f"systemctl start --no-block {' '.join(units)}")

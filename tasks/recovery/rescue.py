@@ -1,7 +1,7 @@
-"""`fab rescue`: the partitions whose in-sync copies are all gone, and what the others hold of them.
+"""`fab rescue`: show the partitions that lost all in-sync replicas, and what the others hold.
 
-Shows of each the epoch and the end of every copy. With --elect trades/3 (or `all`) the most
-complete copy becomes the leader, and what it does not have is lost: it is said before, exactly.
+It shows each replica's epoch and end offset. With --elect trades/3 (or `all`) the most complete
+replica becomes the leader. Records that it lacks are lost; the task first says exactly which.
 """
 
 from __future__ import annotations
@@ -38,12 +38,12 @@ ANSWER = 5.0  # seconds for ZooKeeper to answer
 READ = 120.0  # seconds for a host to read its copies
 TOOL = 60.0  # seconds for Kafka's tool
 LEADS = 30.0  # seconds for a leader to be elected
-STARTS = 120.0  # seconds for a broker to be let start by its gate, and to lead
+STARTS = 120.0  # seconds for a broker to pass its start gate, and to lead
 
 
 def main(elect: str, gone: str, yes: bool) -> int:
-    """Show, or elect; returns the exit code: 0 no partition is without a leader (any more), 1 some
-    are, 2 asked nonsense, 130 Ctrl-C.
+    """Show, or elect. Return the exit code: 0 every partition has a leader, 1 some have none, 2
+    wrong usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("rescue of"), tasks.console()
     try:
@@ -97,8 +97,8 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
 
 
 def stranded(cluster: Cluster) -> list[Stranded]:
-    """Every partition whose leader is not registered: as a rule no in-sync broker is. Raises
-    OSError.
+    """Return every partition whose leader is not registered; usually no in-sync replica is either.
+    Raises OSError.
     """
     states, replicas, alive = _partitions(cluster)
     hosts = {host.broker_id: name for name, host in cluster.hosts.items()}
@@ -160,7 +160,7 @@ def _partitions(
 def _copies(
     cluster: Cluster, names: Iterable[str]
 ) -> tuple[dict[str, dict[str, Copy]], dict[str, str]]:
-    """By host its copies, and why the others could not be asked."""
+    """Return each host's replicas of these partitions, and why other hosts could not be asked."""
     line = shlex.join(["standfast", "copies", *names])
 
     def read(answer: dict[str, Any]) -> dict[str, Copy]:
@@ -173,7 +173,7 @@ def _copies(
 
 
 def _read(cluster: Cluster) -> dict[str, dict[tuple[str, int], int]]:
-    """Up to where each consumer has read; nothing of one that cannot be asked."""
+    """Return each consumer's committed offsets, without the groups that cannot be asked."""
     found = {}
     readers = {name: consumer.topics for name, consumer in cluster.consumers.items()}
     for name, answer in ask_kafka.groups(readers, cluster.bootstrap.split(","))["groups"].items():
@@ -195,7 +195,7 @@ def _elect(
 ) -> None:
     """Let the chosen copies lead. Raises OSError."""
     chosen = [(one, plan) for one, plan in named if isinstance(plan, Election)]
-    for one, plan in chosen:  # all first: a gate may wait for the decision about several
+    for one, plan in chosen:  # name all first: a start gate may wait for several decisions
         _name(cluster, one, plan)
     for one, plan in chosen:
         _lead(cluster, one, plan)
@@ -204,19 +204,19 @@ def _elect(
 
 
 def _name(cluster: Cluster, one: Stranded, plan: Election) -> None:
-    """Name the copy as the one in sync. Raises OSError."""
+    """Write the chosen replica into ZooKeeper as the only in-sync one. Raises OSError."""
     number = cluster.hosts[plan.host].broker_id
     path = f"/brokers/topics/{one.topic}/partitions/{one.number}/state"
     client = clients.zookeeper(ensemble.serving(cluster), timeout=ANSWER)
     try:
         client.start(timeout=ANSWER)
         data, stat = client.get(path)
-        # The controller reads it before it elects; by version: whoever changed it first was right.
+        # The controller reads this before it elects. The write is by version: an earlier one wins.
         state = json.loads(data)
         named = number in state["isr"]  # by a command that was interrupted
         alive = set(map(int, client.get_children("/brokers/ids")))
         better = alive & ({state["leader"]} if named else {state["leader"], *state["isr"]})
-        gone = number not in alive and not plan.held  # then Kafka would elect another, of less
+        gone = number not in alive and not plan.held  # Kafka would elect a shorter one
         decided = {registered.RESCUED: True} if plan.held else {}
         after = {**state, "isr": [number], **decided}
         if after != state and not (better or gone):
@@ -226,14 +226,14 @@ def _name(cluster: Cluster, one: Stranded, plan: Election) -> None:
     finally:
         client.stop()
         client.close()
-    if better or gone:  # the operator was asked meanwhile, which takes its time
+    if better or gone:  # things may have changed while the operator was being asked
         now = f"broker {min(better)} is back" if better else f"the broker on {plan.host} is gone"
         raise OSError(f"{one.name}: {now}, and nothing was changed")
 
 
 def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:
-    """Have Kafka's controller elect the copy that was named; by itself it does that where its
-    broker was held, and starts now. Raises OSError.
+    """Have Kafka's controller elect the chosen replica, and wait for that. If the start gate held
+    that broker, the controller elects it by itself when it starts. Raises OSError.
     """
     number = cluster.hosts[plan.host].broker_id
     if not plan.held:
@@ -257,7 +257,7 @@ def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:
 
 
 def _destroyed(cluster: Cluster, gone: str, found: Iterable[Stranded]) -> list[str]:
-    """The hosts of --gone. Ends with exit 2 where one is unknown, or answers."""
+    """Return the hosts of --gone. Exit with 2 if one is unknown, or answers."""
     names = [word.strip() for word in gone.split(",") if word.strip()]
     there = {host for one in found for host in one.copies}
     for name in names:

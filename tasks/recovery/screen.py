@@ -12,7 +12,7 @@ from cluster.words import listed
 
 
 def show(console: Console, found: Iterable[Stranded]) -> None:
-    """Every copy of every stranded partition."""
+    """Print a table of every replica of every stranded partition."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for name in ("partition", "host", "in sync", "last epoch", "end offset", "acknowledged to"):
         table.add_column(name, justify="left" if name in ("partition", "host") else "right")
@@ -31,7 +31,7 @@ def show(console: Console, found: Iterable[Stranded]) -> None:
 
 
 def last_chance(console: Console, found: Iterable[Stranded]) -> None:
-    """Whose disks would still save everything."""
+    """Name the absent hosts whose disks would still save every record."""
     away = {host for one in found for host in one.isr if host not in {*one.alive, *one.copies}}
     hosts = sorted(away)
     if not hosts:

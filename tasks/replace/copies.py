@@ -1,4 +1,4 @@
-"""The copies of a new broker: its leaders fill them, as fast as the throttle lets them."""
+"""Wait while the leaders fill a new broker's replicas, as fast as the throttle allows."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from cluster.replace.progress import Progress, progress
 from standfast.servers import reassignments
 
 EVERY = 2.0  # seconds between two looks
-SAID = 10.0  # seconds between two lines about them
-STILL = 300.0  # seconds without a byte or a copy more, after which something is wrong
+SAID = 10.0  # seconds between two progress lines
+STILL = 300.0  # seconds without progress, after which something is wrong
 
 
 def fill(cluster: Cluster, console: Console, host: Host) -> None:
-    """Wait until every copy of the host's broker is in sync. Raises OSError where nothing moves any
-    more.
+    """Wait until every replica of the host's broker is in sync. Raises OSError after STILL seconds
+    without progress.
     """
     began = moved = time.monotonic()
     said, last, first = 0.0, None, None
@@ -46,7 +46,7 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
 
 
 def _look(cluster: Cluster, host: Host) -> Progress | None:
-    """How far it is; None where that could not be seen just now."""
+    """Return the broker's progress, or None if it could not be seen just now."""
     seen = topics(ask.topics(cluster))
     disks = connect.each(cluster.hosts, lambda name: reassignments.disk(cluster.brokers[name]))
     if seen.complaint:

@@ -1,4 +1,4 @@
-"""The host key of a machine that takes another one's place: shown beside the old, and asked for."""
+"""Show a replacement machine's host key beside the old one, and have the operator confirm it."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ WHERE = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
 
 
 def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
-    """See to it that ssh knows the machine's key; `word` is the fingerprint that the operator read
-    on its console, "" where he is to be asked. Ends the task where it is not that.
+    """Make sure that ssh knows the machine's key. `word` is the fingerprint that the operator read
+    on its console, or "" to ask. Exit with 1 if the key is not confirmed.
     """
     line = offered(cluster, name)
     entry, _, key = line.partition(" ")
@@ -48,7 +48,7 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
             f"then fab replace {name}"
         )
     text = renewed(file.read_text() if file.exists() else "", {name, entry}, line)
-    textfile.write(file.resolve(), text)  # as a whole: another ssh may be reading it
+    textfile.write(file.resolve(), text)  # atomically: another ssh may be reading it
     connect.read_ssh_anew()
     console.print(f"{os.path.relpath(file)}: the key of {name} is renewed")
 

@@ -1,8 +1,8 @@
 """`fab replace HOST`: a bare machine takes the place of one that died for good.
 
-It takes the old one's name and numbers, and its address or a new one: the inventory says which.
-Each step looks whether it is due, so a command that was interrupted anywhere goes on when it is run
-again. What tells the new machine from the old is a record on its disk, which goes last.
+The new machine takes the old one's name and ids. The inventory says whether its address is new.
+Each step checks whether it is due, so an interrupted command resumes when it is run again. A record
+on the new machine's disk tells it from the old one; that record is removed last.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ ALONE = "with --off you say that the old machine is switched off, and will stay 
 
 
 def main(host: str, off: bool, key: str, rate: str, yes: bool) -> int:
-    """Replace a machine; returns the exit code: 0 it is whole, 1 not, 2 asked nonsense, 130
+    """Replace a machine. Return the exit code: 0 the cluster is whole, 1 not, 2 wrong usage, 130
     Ctrl-C.
     """
     cluster, console = connect.begin("replacement in"), tasks.console()
@@ -69,7 +69,7 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool) -> int:
 
 
 class Replacement:
-    """One machine's; `rate` in bytes a second. Every method raises OSError."""
+    """The replacement of one machine; `rate` is in bytes a second. Methods raise OSError."""
 
     def __init__(
         self, cluster: Cluster, console: Console, name: str, rate: int, lock: Lock
@@ -80,7 +80,7 @@ class Replacement:
         self.sets = tasks.rendered(cluster)
 
     def run(self, off: bool, key: str, yes: bool) -> int:
-        """As main."""
+        """Replace the machine, and return the exit code as `main` does."""
         began = time.monotonic()
         seen = self.look(*(name for name in self.cluster.nodes if name != self.name))
         if refused := decide.refusal(self.cluster, self.name, seen, self.begun()):
@@ -120,7 +120,7 @@ class Replacement:
     # --- what is seen ---
 
     def look(self, *machines: str) -> Snapshot:
-        """The cluster's servers, and some machines."""
+        """Take a snapshot of the cluster's servers, and of these machines."""
         sets = {name: self.sets[name] for name in machines}
         return snapshot(ask.everything(self.cluster, sets, disks=False))
 
@@ -151,7 +151,7 @@ class Replacement:
     # --- before anything is there ---
 
     def measure(self) -> None:
-        """Is the machine fit for what is promised? The preflight says so."""
+        """Run the preflight, and exit if the machine is not fit for the promise."""
         self.say("is it fit for what is promised?")
         install = (
             "command -v python3 >/dev/null || { apt-get -q update && DEBIAN_FRONTEND=noninteractive"
@@ -178,7 +178,7 @@ class Replacement:
             self.console.print(f"{self.name}: {said}", style="yellow")
 
     def old_is_off(self, word: bool, yes: bool) -> None:
-        """The old machine is off: by its fence command, or by the operator's word."""
+        """Make sure that the old machine is off: by its fence, or the operator's word."""
         fence = self.cluster.nodes[self.name].fence
         if fence and not word:
             self.console.print(f"{self.name}: {' '.join(fence)}", markup=False)
@@ -188,7 +188,7 @@ class Replacement:
             if not (yes or tasks.typed("replace", question, ["yes"], ALONE)):
                 connect.die("replace: nothing was changed; where the old one is off: --off")
             switch_off(self.cluster, self.name, "replace")
-            connect.run(self.cluster, self.name, "true")  # the new one was not meant
+            connect.run(self.cluster, self.name, "true")  # check that the fence spared the new one
         elif not word:
             question = f"type {self.name} if the old machine is switched off, and will stay so: "
             if not tasks.typed("replace", question, [self.name], ALONE):
@@ -208,7 +208,7 @@ class Replacement:
     # --- what is done ---
 
     def deploy(self, everywhere: bool) -> None:
-        """Deploy on the machine; on all where they have to learn its new address."""
+        """Deploy on the machine if it needs that, or on all machines with `everywhere`."""
         seen = self.machine()
         if seen and decide.provisioned(seen, self.sets[self.name]) and not everywhere:
             return
@@ -241,7 +241,7 @@ class Replacement:
         ensemble.until(lacks, SETTLES, f"all to be as it was before {self.name} died")
 
     def sinks(self) -> int:
-        """Where each host keeps a part of a sink: say what went with the disk, and bring it."""
+        """Report and refill the records lost with this host's part of each sink. Return 0 or 1."""
         if not isinstance(self.host, Host):
             return 0
         code = 0
@@ -264,7 +264,7 @@ class Replacement:
 
 
 def _size(cluster: Cluster, name: str) -> decide.Size:
-    """How large a machine is. Raises OSError."""
+    """Return a machine's cores and memory. Raises OSError."""
     cores, memory = connect.run(
         cluster, name, sh("nproc", "grep MemTotal: /proc/meminfo")
     ).splitlines()

@@ -1,4 +1,4 @@
-"""What is changed of a running Kafka over its own protocol: settings, and who leads."""
+"""Change a running Kafka over its own protocol: dynamic settings, and partition leaders."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PATIENCE = 5.0  # seconds for an answer
 
 
 class Declined(Exception):
-    """Kafka did not take a setting: its sentence."""
+    """Kafka did not accept a setting. The message is Kafka's reason."""
 
 
 def alter(cluster: Cluster, broker_id: int, settings: Mapping[str, str | None]) -> None:
@@ -22,7 +22,7 @@ def alter(cluster: Cluster, broker_id: int, settings: Mapping[str, str | None]) 
 
 
 def alter_topic(cluster: Cluster, topic: str, settings: Mapping[str, str | None]) -> None:
-    """Set settings of a topic's own, or take them away (None). Raises Declined."""
+    """Set a topic's own settings, or delete them (None). Raises Declined."""
     _alter(cluster, "TOPIC", topic, settings)
 
 
@@ -46,8 +46,8 @@ def _alter(cluster: Cluster, kind: str, name: str, settings: Mapping[str, str | 
 
 
 def elect_preferred(cluster: Cluster, topics: TopicsSeen) -> None:
-    """Let the preferred replicas lead again, where they are in sync and do not. Kafka does so by
-    itself within leader.imbalance.check.interval.seconds; a failure here only costs that time.
+    """Elect the preferred leaders that are in sync and do not lead. Errors are ignored: Kafka does
+    the same by itself within leader.imbalance.check.interval.seconds.
     """
     from confluent_kafka import ElectionType, KafkaException, TopicPartition
 

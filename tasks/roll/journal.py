@@ -1,4 +1,4 @@
-"""What rolls did: a line each in a file of the controller's, and on the hosts that it concerns.
+"""The journal of rolls: one line per event, on the controller and on the hosts concerned.
 
 An entry: {"at": Unix seconds, "roll": id, "event": begin | step | healthy | put back | stopped |
 end, "host", "service", "fingerprint", "sentence", "by": who, "seconds": of a step that went well}
@@ -31,8 +31,8 @@ class Journal:
         self._path = _path(cluster.name)
 
     def write(self, event: str, sentence: str, step: Due | None = None, **more: object) -> None:
-        """Write an entry here, and on the step's host; without a step on every host. A host that
-        cannot be reached goes without: the next look says so.
+        """Write an entry on the controller and on the step's host, or on every host if there is no
+        step. An unreachable host misses the entry; the next look reports that host.
         """
         entry = {
             "at": round(time.time(), 3),
@@ -61,7 +61,7 @@ def durations(cluster: str) -> dict[str, float]:
 
 
 def read(path: Path) -> list[dict[str, Any]]:
-    """The entries of a journal; a line that was cut short is left out."""
+    """Return a journal's entries, without lines that were cut short."""
     found = []
     for line in path.read_text().splitlines() if path.exists() else []:
         try:

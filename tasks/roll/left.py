@@ -1,5 +1,4 @@
-"""Looks at the sets and archives that rolls leave on a machine, on the machine itself; prints one
-JSON object.
+"""Print, as one JSON object, the sets and archives that rolls have left on this machine.
 
 Sent over SSH and run by the host's own Python as root: it changes nothing, and imports nothing but
 the standard library. cluster/roll/stale.py says what it prints.
@@ -19,7 +18,7 @@ FINGERPRINT = re.compile(r"[0-9a-f]{16}")
 
 
 def used(service: Path) -> list[str]:
-    """The sets that a service's links and its process name."""
+    """Return the sets that a service's links and its running process name."""
     found = [str((service / name).readlink()) for name in LINKS if (service / name).is_symlink()]
     for note in ("fingerprint", "applied"):
         with suppress(OSError):
@@ -28,7 +27,7 @@ def used(service: Path) -> list[str]:
 
 
 def look() -> dict[str, Any]:
-    """All of it."""
+    """Return the sets in use, all sets, all archives, and the archives that a link names."""
     services = [path for path in sorted(SETS.iterdir()) if path.is_dir()]
     there = [path for of in services for path in of.iterdir() if FINGERPRINT.fullmatch(path.name)]
     return {

@@ -1,4 +1,4 @@
-"""`fab prune`: what piles up on the machines. A roll takes old sets and archives away by itself."""
+"""`fab prune` removes what piles up on the machines. A roll removes old sets and archives too."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ LEFT = Path(__file__).with_name("left.py")
 
 
 def main(yes: bool) -> int:
-    """Remove old sets and archives, and what was put aside, which it shows first. Returns the exit
-    code: 0 all of it is gone, 1 not, 2 asked nonsense, 130 Ctrl-C.
+    """Remove old sets and archives; show the data that was put aside, and remove it if agreed.
+    Return the exit code: 0 done, 1 failed, 2 wrong usage, 130 Ctrl-C.
     """
     cluster = connect.begin("prune")
     sets = rendered(cluster)
@@ -36,7 +36,7 @@ def main(yes: bool) -> int:
             seen = snapshot(ask.everything(cluster, sets, ("machines", "voters", "topics")))
             wrong |= {name: f"{name}: {why}" for name, why in seen.unasked.items()}
             there = {name: found for name, m in seen.machines.items() if (found := aside(m))}
-            # It may hold the last copy of a record for as long as any other is missing.
+            # While any replica is missing, data put aside may hold a record's last copy.
             ill = [*health.ensemble(cluster, seen.voters), *gates.replicas(cluster, seen.topics)]
             if not there:
                 print("nothing more to remove")
@@ -56,8 +56,8 @@ def main(yes: bool) -> int:
 
 
 def old(cluster: Cluster, names: Iterable[str]) -> dict[str, str]:
-    """Remove the sets and archives that machines need no more (cluster.roll.stale). Returns by
-    machine why not.
+    """Remove the sets and archives that machines no longer need (cluster.roll.stale). Return the
+    errors, by machine.
     """
 
     line = shlex.join(["python3", "-c", LEFT.read_text()])
@@ -66,7 +66,7 @@ def old(cluster: Cluster, names: Iterable[str]) -> dict[str, str]:
 
 
 def _remove(cluster: Cluster, paths: dict[str, list[str]]) -> dict[str, str]:
-    """Remove folders of machines; why not, by machine."""
+    """Remove folders on machines. Return the errors, by machine."""
 
     def one(name: str) -> str:
         return connect.run(cluster, name, shlex.join(["rm", "-rf", *paths[name]]), 300)
@@ -78,7 +78,7 @@ def _remove(cluster: Cluster, paths: dict[str, list[str]]) -> dict[str, str]:
 
 
 def _agreed(there: dict[str, dict[str, int]], yes: bool) -> bool:
-    """Whether what was put aside may go, for ever."""
+    """Show the data that was put aside, and return whether it may be removed for good."""
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim")
     for title in ("host", "put aside", "size"):
         table.add_column(title, overflow="fold")

@@ -1,8 +1,8 @@
 """Make live what a deploy staged: one process at a time, a gate before it and a gate after it.
 
-A plain loop. Each turn looks at the cluster anew and does what is due first, so a roll that was
-interrupted goes on where it stopped: nothing is remembered but what the hosts show. Any doubt
-stops it. What one step is stands in step.py.
+The roll is a plain loop. Each turn looks at the cluster anew and takes the first step that is due.
+All state is on the hosts, so an interrupted roll resumes where it stopped. Any doubt stops the
+roll. step.py carries out a single step.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ GATE = 30.0  # seconds for a gate to open
 
 
 def main(only: str, yes: bool, wait: int) -> int:
-    """Roll, and return the exit code: 0 all is live, 1 stopped, 2 asked nonsense, 130 Ctrl-C."""
+    """Roll, and return the exit code: 0 all is live, 1 stopped, 2 wrong usage, 130 Ctrl-C."""
     cluster = connect.begin("roll")
     chosen = _chosen(cluster, only)
     if wait < 1:
@@ -53,7 +53,7 @@ def main(only: str, yes: bool, wait: int) -> int:
 
 
 def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
-    """Whether a step is among those that --only names. Ends with exit 2 for an unknown name."""
+    """Return a test for the steps that --only selects. Exit with 2 for an unknown name."""
     words = {word.strip() for word in only.split(",") if word.strip()}
     hosts = words & set(cluster.present)
     services = words & set(cluster.services)
@@ -69,7 +69,7 @@ def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
 class Roll:
     """One roll over one cluster. `fab reboot` and `fab patch` are rolls with steps of their own."""
 
-    task, again = "roll", "fab roll"  # its name, and the command that goes on with it
+    task, again = "roll", "fab roll"  # the task's name, and the command that resumes it
     over = "every process runs what is staged"
 
     def __init__(
@@ -86,14 +86,14 @@ class Roll:
         self.view = View(durations(cluster.name))
         self.stepper = Stepper(cluster, sets, wait, self.journal, self.view)
         self.done: list[Due] = []
-        self.count = 0  # how many there are still to do
+        self.count = 0  # steps still to do
         self.interrupted = False
         self.shown: Snapshot | None = None  # the look that the table of steps was made from
 
     # --- the loop ---
 
     def run(self, yes: bool) -> int:
-        """As main."""
+        """Run the roll, and return the exit code as `main` does."""
         seen = self.look()
         holes = _holes(seen)
         for name, why in holes.items():
@@ -138,7 +138,7 @@ class Roll:
         ends = f"the {self.task} is done: {len(self.done)} in {since(began)}"
         self.journal.write("end", ends, **self.noted())
         self.view.say(f"done: {len(self.done)} in {since(began)}", "green")
-        for why in old(self.cluster, self.last.machines).values():  # what it made superfluous
+        for why in old(self.cluster, self.last.machines).values():  # files now superfluous
             print(f"standfast: {self.task}: old files stay: {why}", file=sys.stderr)
         holes = _holes(self.last)
         for name, why in holes.items():
@@ -146,7 +146,7 @@ class Roll:
         return 1 if holes or self.held_back(self.last) else 0
 
     def noted(self) -> dict[str, object]:
-        """What its journal says more of its beginning and its end."""
+        """Return extra fields for the journal's "begin" and "end" entries."""
         return {}
 
     def missing(self, seen: Snapshot) -> Iterable[tuple[str, str]]:
@@ -154,21 +154,21 @@ class Roll:
         return not_staged(self.sets, seen)
 
     def due(self, seen: Snapshot) -> Iterable[Due]:
-        """All that is due."""
+        """Return every step that is due."""
         return due(self.cluster, self.sets, seen).values()
 
     def following(self, left: Sequence[Due], seen: Snapshot) -> Due | None:
-        """Which of them comes first."""
+        """Return the first of the steps `left`, or None."""
         return following(self.cluster, left, seen)
 
     def look(self) -> Snapshot:
-        """Every server and every machine."""
+        """Take a snapshot of every server and machine, and keep it in `last`."""
         self.last = snapshot(ask.everything(self.cluster, self.sets, (*SERVERS, "overrides")))
         return self.last
 
     def refuse(self, seen: Snapshot) -> None:
-        """End where the inventory asks for something else than a deploy staged, and while a last
-        stand goes on.
+        """Exit if the controller cannot reach the servers, a last stand goes on, or the inventory
+        asks for other files than a deploy staged.
         """
         if seen.by and serves(seen):  # a roll changes settings and leaders over Kafka's protocol
             connect.die(f"{self.task}: {unreached(self.cluster)}: {open_ports(self.cluster)}")
@@ -181,7 +181,7 @@ class Roll:
             )
 
     def held_back(self, seen: Snapshot) -> list[str]:
-        """Say what is due, and has to wait for a machine that is down for days."""
+        """Print and return a sentence on the steps that wait for a machine in --without."""
         steps = [(s.host, s.service) for s in self.due(seen) if self.chosen(s) and not s.down]
         found = held_back(self.cluster, seen.topics, steps)
         for sentence in found:
@@ -189,7 +189,7 @@ class Roll:
         return found
 
     def order(self, seen: Snapshot) -> list[Due]:
-        """All that is due, chosen and can be done, in the order of now."""
+        """Return the steps that are due, chosen and possible, in the order that holds now."""
         left = [
             step
             for step in self.due(seen)
@@ -203,7 +203,7 @@ class Roll:
         return ordered
 
     def next(self) -> Due | None:
-        """What is due first by a new look, with its gate open. Raises Stopped."""
+        """Return the next step once its gate is open, or None if none is due. Raises Stopped."""
         seconds = min(GATE, self.wait)
         end = time.monotonic() + seconds
         while True:
@@ -211,11 +211,11 @@ class Roll:
             steps = self.order(seen)
             if not steps:
                 return None
-            # What nobody was shown comes last, and ends the roll.
+            # A step that the operator was not shown comes last, and ends the roll.
             step = min(steps, key=lambda s: not self.was_shown(s, seen))
             if not self.was_shown(step, seen):
                 raise Stopped(f"{step.name} is due now, and was not when this {self.task} began")
-            # What was set on a running broker is taken away again after its restart: another kind.
+            # The kind counts: after a restart, an "apply" step may remove the broker's overrides.
             if any(
                 (d.host, d.service, d.kind) == (step.host, step.service, step.kind)
                 for d in self.done
@@ -234,15 +234,15 @@ class Roll:
             time.sleep(EVERY)
 
     def was_shown(self, step: Due, seen: Snapshot) -> bool:
-        """Whether the same was staged for a step when the roll showed what it would do."""
+        """Whether the step's staged set is the same as when the roll showed its plan."""
         return self.shown is None or _staged(self.shown, step) == _staged(seen, step)
 
     def left(self) -> list[Due]:
-        """What was not done, by the last look."""
+        """Look again, and return the steps that are still due."""
         return self.order(self.look())
 
     def take(self, step: Due) -> None:
-        """One step, with the lock still this roll's. Raises Stopped."""
+        """Check that this roll still holds the lock, then take one step. Raises Stopped."""
         try:
             self.lock.keep()
         except Held as error:
@@ -270,7 +270,7 @@ class Roll:
                 signal.signal(number, handler)
 
     def stopped(self, stop: Stopped, after: str) -> int:
-        """Say where and why the roll stopped, and how to go on. Returns the exit code."""
+        """Say where and why the roll stopped, and how to go on. Exit with 1."""
         self.journal.write("stopped", str(stop))
         try:
             left = self.left()
@@ -284,7 +284,7 @@ class Roll:
 
 
 def _holes(seen: Snapshot) -> dict[str, str]:
-    """Who could not be asked what it runs with, and why."""
+    """Return, by machine, why its sets or its broker's dynamic settings could not be read."""
     silent = {name: o.complaint for name, o in seen.overrides.items() if o.complaint}
     return {**silent, **seen.unasked}
 

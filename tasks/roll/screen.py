@@ -1,6 +1,6 @@
-"""What a person sees of a roll: what it will do, a line for each thing done, and what it waits for.
+"""The screen of a roll: its plan, a line for each thing done, and what it waits for.
 
-On a terminal the last lines live; elsewhere there is a line when what is waited for changes.
+A terminal updates the last lines in place. Other output gets a line for each new reason to wait.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ WORDS = {
     "install": "install",
 }
 QUICK = ("apply", "confirm")  # kinds of steps that restart nothing
-# Seconds of a step where no earlier roll says so: three hosts on two cores.
+# Seconds per step if no earlier roll was timed, as measured with three hosts on two cores.
 USUAL = {
     "zookeeper": 9.0,
     "kafka": 16.0,
@@ -36,7 +36,7 @@ USUAL = {
     **dict.fromkeys(AIDES, 3.0),
 }
 CONSUMER, APPLY = 6.0, 5.0
-QUIET = 5.0  # seconds between two lines about one wait, where nobody looks at a terminal
+QUIET = 5.0  # seconds between two lines about one wait, if the output is no terminal
 
 
 class View:
@@ -67,7 +67,7 @@ class View:
             self._live = None
 
     def table(self, steps: list[Due]) -> None:
-        """What the roll will do, in its order, and how long it may take."""
+        """Print the roll's steps in order, and an estimate of their duration."""
         table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
         for title in ("service", "hosts", "how", "because"):
             table.add_column(title, overflow="fold", header_style="dim")
@@ -81,7 +81,7 @@ class View:
         self.console.print(f"\n{len(steps)} to do, {self._about(steps)}")
 
     def say(self, text: str, style: str = "") -> None:
-        """A line that stays, with the time of day."""
+        """Print a permanent line, with the time of day."""
         with self._lock:
             line = Table.grid(padding=(0, 2, 0, 0))
             line.add_column(style="dim", no_wrap=True)
@@ -91,14 +91,14 @@ class View:
             self._waits = ""
 
     def at(self, step: Due, what: str, seconds: float, left: Iterable[Due] | None = None) -> None:
-        """What is being done now, for how long at most, and what comes after (None: as before)."""
+        """Show the current activity, its time limit, and the steps `left` (None: unchanged)."""
         now = time.monotonic()
         with self._lock:
             self._step, self._waits = (f"{step.name}: {what}", now, now + seconds), ""
             self._left = self._left if left is None else [*left]
 
     def waits(self, why: str) -> None:
-        """What is still lacking."""
+        """Show what the roll is waiting for."""
         with self._lock:
             self._waits = why
             said, at = self._said
@@ -108,13 +108,13 @@ class View:
                 self._said = (why, time.monotonic())
 
     def _print(self, what: RenderableType, soft_wrap: bool = False) -> None:
-        # Who reads may go away (`fab roll | head`); a roll is not left half-way for that.
+        # The reader may go away (`fab roll | head`); that must not stop a roll half-way.
         with suppress(BrokenPipeError):
             self.console.print(what, soft_wrap=soft_wrap)
             self.console.file.flush()
 
     def lasted(self, service: str, seconds: float) -> None:
-        """A step went well in so many seconds: the next of its kind will take as long."""
+        """Record a successful step's duration, as the estimate for the service's next step."""
         self._lasted[service] = seconds
 
     def _state(self) -> Text:
@@ -142,7 +142,7 @@ class View:
 
 
 def names(steps: Iterable[Due]) -> str:
-    """As names_of."""
+    """Format steps as names_of does."""
     return names_of((step.host, step.service) for step in steps)
 
 
@@ -155,6 +155,6 @@ def names_of(pairs: Iterable[tuple[str, str]]) -> str:
 
 
 def since(began: float) -> str:
-    """How long ago a moment of the monotonic clock was: "71 s", "3 min 5 s"."""
+    """Format the time since `began`, on the monotonic clock: "71 s", "3 min 5 s"."""
     passed = time.monotonic() - began
     return f"{passed:.0f} s" if passed < 100 else f"{passed // 60:.0f} min {passed % 60:.0f} s"

@@ -1,6 +1,6 @@
 """One step of a roll: a process is given its new set, and watched until it is well again.
 
-One that does not come back well gets back the set that it was last healthy with.
+A process that does not recover gets back the set that it was last healthy with.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ from tasks.roll.screen import QUICK, View
 
 GONE = 30.0  # seconds without an answer over SSH, after which a host is taken for dead
 EVERY = 1.0  # seconds between two looks
-KNOCKS = 4  # looks that are left out in a row while a server's port is closed
-READS = 3600.0  # seconds that a start gate may read; then its process has as long as any
-# Looks that must all be healthy.
+KNOCKS = 4  # looks that may be skipped in a row while a server's port is closed
+READS = 3600.0  # seconds that a start gate may read the log; the usual wait starts after that
+# How many looks in a row must be healthy, by service.
 IN_A_ROW = {"zookeeper": 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
 CONSUMER_IN_A_ROW = 2
-CRASHES = 2  # restarts by systemd, after which a process will not come up by waiting
+CRASHES = 2  # restarts by systemd after which the roll stops waiting for a process
 DOING = {
     "restart": "restarting it",
     "apply": "applying it without a restart",
@@ -43,8 +43,8 @@ DOING = {
 }
 SERVERS = ("machines", "voters", "registry", "brokers", "topics")
 AROUND = (*SERVERS, "groups")
-# Each question costs the servers a TLS handshake, so a look asks only what the gates read. By
-# service: what they read of the process itself, and of all around it.
+# Each query costs the servers a TLS handshake, so a look asks only what the gates read. By service:
+# the parts needed to judge the process itself, and those needed to judge the rest.
 ASKED = {
     "zookeeper": (("machines", "voters"), SERVERS),
     "kafka": (("machines", "registry", "brokers", "topics"), AROUND),
@@ -53,7 +53,7 @@ ASKED = {
 
 
 class Stopped(Exception):
-    """The roll stops: why, in a sentence, with what was found."""
+    """The roll must stop. The message says why, and `findings` has the details."""
 
     def __init__(self, sentence: str, findings: Sequence[Finding] = ()) -> None:
         super().__init__(sentence)
@@ -61,7 +61,7 @@ class Stopped(Exception):
 
 
 class Unwell(Stopped):
-    """A process did not come back well, by its own fault: what it had before is put back."""
+    """A process did not recover, by its own fault. The roll puts its last good set back."""
 
 
 class Stepper:
@@ -80,12 +80,12 @@ class Stepper:
         self.journal, self.view = journal, view
 
     def take(self, step: Due, count: str) -> None:
-        """Make one process's set live, and wait until all is well. Raises Stopped. `count` says
-        which of how many it is.
+        """Make one process's set live, and wait until all is well. Raises Stopped. `count` is the
+        step's position for the screen: "2 of 5".
         """
         began = time.monotonic()
         why = f" ({'; '.join(step.why)})" if step.why else ""
-        self.view.say(f"{step.name}: {_doing(step)}, {count}")  # why stands in the table
+        self.view.say(f"{step.name}: {_doing(step)}, {count}")  # the table shows why
         self.journal.write("step", f"{step.name}: {_doing(step)}{why}", step)
         try:
             step = self.begin(step)
@@ -115,8 +115,8 @@ class Stepper:
         self.command(step, commands.good(step.service, step.fingerprint))
 
     def apply(self, step: Due) -> Due:
-        """Hand a running process what it takes without a restart. Where it declines, the step
-        becomes a restart.
+        """Apply the change to the running process, and return the step. If Kafka declines a
+        setting, return the step as a restart.
         """
         if step.settings:
             try:
@@ -128,8 +128,8 @@ class Stepper:
         return step
 
     def forget(self, step: Due) -> None:
-        """Take away what was set on a broker before its restart: Kafka keeps it, and it would hide
-        what the file says. After the restart, so that no old value holds in between.
+        """Delete the broker's old dynamic settings, which Kafka keeps and which would hide the
+        file's. This happens after the restart, so that no old value holds in between.
         """
         gone = {name: None for name, value in step.settings.items() if value is None}
         if step.kind == "restart" and gone:
@@ -139,23 +139,23 @@ class Stepper:
                 self.view.say(f"{step.name}: Kafka keeps {', '.join(gone)} ({error})", "yellow")
 
     def command(self, step: Due, command: str) -> None:
-        """Run a command on the step's host. Raises Stopped: whether it was run is not known."""
+        """Run a command on the step's host. Raises Stopped on failure: it may have run or not."""
         try:
             connect.run(self.cluster, step.host, command, seconds=30)
         except OSError as error:
             raise Stopped(f"{step.name}: {error}") from None
 
     def settle(self, step: Due) -> None:
-        """Wait until the step's process, and all around it, is well for some looks in a row.
+        """Wait until the step's process and the cluster are well for several looks in a row.
 
-        Raises Unwell where the process itself is at fault to the end, Stopped for anything else.
+        Raises Unwell if the process keeps crashing or stays ill, and Stopped for anything else.
         """
         asked = began = time.monotonic()
         self.view.at(step, "waits until it is well", self.wait)
         wanted = IN_A_ROW.get(step.service, CONSUMER_IN_A_ROW)
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
-        first: Snapshot | None = None  # a look when its process was new, to see consumers go on
+        first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
         alone, around = ASKED.get(step.service, (AROUND, AROUND))
         parts = around
         while True:
@@ -166,7 +166,7 @@ class Stepper:
             own = gates.after(self.cluster, seen, step, first or seen)
             whole, parts = parts == around, alone if own else around
             if not own and not whole:
-                continue  # it is well itself: from now on the rest counts
+                continue  # the process is well: from now on check the rest too
             rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
             if first is None and machine and not gates.runs(machine, step) and _readable(seen):
                 first = seen
@@ -188,10 +188,10 @@ class Stepper:
                 raise Unwell(f"{step.name} does not stay up: started again {crashes} times", own)
             shown = machine.units.get(step.unit, {}) if machine else {}
             if shown.get("SubState") == "start-pre" and looked - asked < READS:
-                began = looked  # put back, it would read all of its log once more
+                began = looked  # after a rollback the start gate would read the whole log again
             elif time.monotonic() - began > self.wait:
                 within = f"within {self.wait:.0f} s"
-                if machine is None:  # whether the process is well is not known: nothing is put back
+                if machine is None:  # the process's health is unknown: put nothing back
                     raise Stopped(f"{step.host} did not say {within} how {step.name} is", own)
                 if own:
                     raise Unwell(f"{step.name} was not well {within}", lacks)
@@ -201,8 +201,8 @@ class Stepper:
                 self.listens(step)
 
     def listens(self, step: Due) -> None:
-        """Wait until a server that starts has opened its port, for some looks' time at most.
-        A knock costs nothing, and a look takes CPU from the server.
+        """Wait until a starting server has opened its port, for KNOCKS looks' time at most. A
+        connection attempt costs nothing, whereas a look takes CPU from the server.
         """
         ports, until = self.cluster.ports, time.monotonic() + KNOCKS * EVERY
         port = {"kafka": ports.kafka, "zookeeper": ports.zookeeper}.get(step.service)
@@ -213,12 +213,12 @@ class Stepper:
             time.sleep(EVERY / 10)
 
     def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
-        """Some `parts` of the cluster, and one machine: quick enough for every second."""
+        """Take a snapshot of one machine and some `parts`, fast enough to repeat every second."""
         mine = {host: [s for s in self.sets[host] if s.unit]}
         return snapshot(ask.everything(self.cluster, mine, parts, disks=False))
 
     def last_words(self, step: Due, began: float) -> list[Finding]:
-        """The first error that the process logged since its step began, for whoever mends it."""
+        """Return, as a finding, the first error that the process logged since its step began."""
         since = f"{time.monotonic() - began + 1:.0f} seconds ago"
         logged = f"journalctl -q --no-pager -o cat -u {step.unit} --since {shlex.quote(since)}"
         first = "grep -m 1 -E 'ERROR|FATAL|Exception|Error:' || true"

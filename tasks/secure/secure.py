@@ -1,7 +1,7 @@
 """`fab secure`: a running cluster moves from plaintext to TLS, or back.
 
-Each stage is a deploy and a roll. The machines say which stage they have, so a command that was
-interrupted anywhere goes on when it is run again, from any controller.
+Each stage is a deploy and a roll. The machines record their stage, so an interrupted command
+resumes when it is run again, from any controller.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ NEXT = {
 
 
 def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
-    """Bring the cluster to where applications can move; with `close` to the end, with `back` to
-    plaintext. `wait`: seconds for a process to be healthy again. Returns the exit code: 0 done, 1
-    not, 2 asked nonsense, 130 Ctrl-C.
+    """Advance to the stage at which applications can move; with `close` to the end; with `back` to
+    plaintext. `wait` is the seconds for a process to be healthy again. Return the exit code: 0
+    done, 1 not, 2 wrong usage, 130 Ctrl-C.
     """
     if close and back:
         connect.die("secure: --close or --back, not both", code=2)
@@ -56,7 +56,7 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
     with ending("secure", again):
         if dry:
             seen = look(cluster)
-            # Who has the lock may be at the next stage by now.
+            # If somebody holds the lock, the cluster may be at the next stage by now.
             with suppress(Held), Lock(cluster, seen.machines, "a look at the move to TLS"):
                 learn(cluster, seen)
             planned(cluster, seen, close, back)
@@ -72,8 +72,8 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
 
 
 def planned(cluster: Cluster, seen: Snapshot, close: bool, back: bool) -> list[Securing]:
-    """Show where the cluster stands, and return the stages that are to come. Ends where what is
-    asked for cannot be done. Raises OSError.
+    """Show the cluster's stage, and return the stages to come. Exit if the request is impossible.
+    Raises OSError.
     """
     standing = _standing(cluster, seen)
     now = max(standing, key=lambda move: move.stage)
@@ -100,12 +100,12 @@ def planned(cluster: Cluster, seen: Snapshot, close: bool, back: bool) -> list[S
 
 
 def look(cluster: Cluster) -> Snapshot:
-    """Every machine, over SSH alone."""
+    """Take a snapshot of every machine, over SSH only."""
     return snapshot(ask.everything(cluster, tasks.rendered(cluster), ["machines"], disks=False))
 
 
 def learn(cluster: Cluster, seen: Snapshot) -> None:
-    """Let this controller's other commands act on the stage of the machines that answer."""
+    """Note the machines' stage on this controller, for its other commands to act on."""
     if seen.machines or BARE in seen.unasked.values():
         noted = filter(None, map(stages.noted, seen.machines.values()))
         note(cluster, max(noted, key=lambda move: move.stage, default=None))
@@ -152,7 +152,7 @@ def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, agai
         if move.stage == Stage.BROKERS_CLOSED:
             tree.hand_over(voters, subject(cluster.name, "kafka"))
         if move.back and move.stage == Stage.BROKERS_ACCEPT:
-            _open(cluster)  # what was made while this stage was rolled
+            _open(cluster)  # for the nodes created during this stage's roll
     if move.stage == Stage.PLAINTEXT:
         note(cluster, None)
     print(f"{stages.named(move.stage)}, after {since(began)}")
@@ -161,7 +161,7 @@ def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, agai
 
 
 def _before(cluster: Cluster, move: Securing) -> None:
-    """See that a stage cuts nobody off. Raises OSError."""
+    """Make sure that a stage cuts no client off. Raises OSError if it would."""
     closes: Sequence[int] = ()
     if move.stage == Stage.BROKERS_CLOSED:
         closes = [move.plain]
@@ -177,8 +177,8 @@ def _before(cluster: Cluster, move: Securing) -> None:
 
 
 def _open(cluster: Cluster) -> None:
-    """Let clients without a certificate change ZooKeeper's tree again. They must not read what it
-    takes to guess a password, so that goes. Raises OSError.
+    """Let clients without a certificate change ZooKeeper's tree again. The passwords' hashes are
+    deleted first, since those clients must not read them. Raises OSError.
     """
     become_operator(cluster)
     passwords = [f"/config/users/{name}" for name in cluster.password_files]

@@ -24,11 +24,11 @@ COLOURS = {"full": "green", "degraded": "yellow", "last stand": "bold red", "dow
 BAD, DOUBT, QUIET = "bold red", "yellow", "dim"
 UNKNOWN = Text("?", DOUBT)
 UPTIME = "up (restarts)"
-SHOWN = 8  # causes; one screen is to hold it
+SHOWN = 8  # causes at most, so that the status fits one screen
 
 
 def screen(status: Status, width: int) -> RenderableType:
-    """All of it, in lines of at most `width` columns."""
+    """Return the whole screen, in lines of at most `width` columns."""
     parts: list[RenderableType] = [_verdict(status), Text()]
     parts += _hosts(status, width)
     parts += [_groups(status.overview), _footer(status)]
@@ -36,7 +36,7 @@ def screen(status: Status, width: int) -> RenderableType:
 
 
 def _verdict(status: Status) -> RenderableType:
-    """The verdict, then what was seen, each with what to do about it."""
+    """Draw the verdict, then the causes, each with its remedy."""
     found = status.verdict
     table = Table.grid(padding=(0, 1, 0, 0))
     table.add_column(no_wrap=True)
@@ -59,7 +59,7 @@ Cell = Callable[[HostView], Text]
 
 
 def _hosts(status: Status, width: int) -> list[RenderableType]:
-    """A column for each machine; as many tables, one below the other, as the width asks for."""
+    """Draw a column for each machine, in as many stacked tables as `width` requires."""
     views, rows = status.overview.hosts, _rows(status)
     label = max(len(name) for name, _ in rows)
     wide = {
@@ -105,7 +105,7 @@ def _label(names: tuple[str, ...]) -> str:
 
 
 def _together(status: Status) -> list[tuple[str, ...]]:
-    """The services, a row each; the aides share one where they say the same on each machine."""
+    """Group the services into rows. The aides share a row if they look alike on each machine."""
     views = status.overview.hosts.values()
     said = [{_service(name)(view).plain for name in AIDES} - {""} for view in views]
     aides = {name: AIDES for name in AIDES if all(len(words) < 2 for words in said)}
@@ -113,12 +113,12 @@ def _together(status: Status) -> list[tuple[str, ...]]:
 
 
 def _of_broker(cell: Cell) -> Cell:
-    """Empty for a witness."""
+    """Wrap `cell` so that it is empty for a witness."""
     return lambda view: cell(view) if view.broker else Text()
 
 
 def _service(*names: str) -> Cell:
-    """Processes that say the same: how long they are up, and how often they were restarted."""
+    """Return the cell for services that share a row: their uptime and restarts."""
 
     def cell(view: HostView) -> Text:
         found = next((view.processes[name] for name in names if name in view.processes), None)
@@ -165,7 +165,7 @@ def _disk(view: HostView) -> Text:
 
 
 def process(found: Process) -> Text:
-    """In a cell: how long it is up, how often it was restarted, and whether it is stale."""
+    """Format a process as a cell: its uptime, its restarts, and whether it is stale."""
     if found.uptime is None:
         return Text(found.state or "none", BAD)
     often = f" ({found.restarts})" if found.restarts else ""
@@ -183,7 +183,7 @@ def span(seconds: float) -> str:
     return f"{int(seconds / 86400)}d"
 
 
-# --- what is below them ---
+# --- below the hosts ---
 
 
 def _groups(found: Overview) -> RenderableType:
@@ -218,7 +218,7 @@ def _footer(status: Status) -> RenderableType:
 
 
 def _stale(status: Status) -> Text | None:
-    """What nobody could look at; what is stale is among the causes. None: all was."""
+    """Say where staleness is unknown; None if nowhere. The causes list what is known stale."""
     if status.unrendered:
         return Text(f"not known: {status.unrendered}", DOUBT)
     unasked = [name for name, view in status.overview.hosts.items() if view.unasked]

@@ -47,7 +47,7 @@ from cluster.status.verdict import Verdict, verdict
 from dist.errors import BuildError
 from tasks.status.screen import screen
 
-SECONDS = 3.5  # for all that is asked; a dead host is known after connect.CONNECT_SECONDS
+SECONDS = 3.5  # for all queries; a dead host is known after connect.CONNECT_SECONDS
 # Seconds more for each partition, and for each broker beyond three.
 A_PARTITION, A_BROKER = 0.001, 0.5
 EVERY = 2.0  # seconds from one look to the next
@@ -56,7 +56,7 @@ Sets = Mapping[str, Sequence[FileSet]]
 
 @dataclass(frozen=True)
 class Status:
-    """A look at a cluster. `unrendered` is why nobody knows what is due, "" where that is known."""
+    """One look at a cluster. `unrendered` says why the due steps are unknown, or is ""."""
 
     cluster: Cluster
     at: float
@@ -68,7 +68,7 @@ class Status:
 
 
 def main(as_json: bool, watch: bool) -> int:
-    """Show it; returns the exit code: 0 full, 1 anything else, 130 Ctrl-C."""
+    """Show the status. Return the exit code: 0 full, 1 anything else, 130 Ctrl-C."""
     code = 1
     try:
         cluster = connect.begin("status of")
@@ -102,8 +102,8 @@ def show(console: Console, status: Status) -> None:
 
 
 def rendered(cluster: Cluster) -> tuple[Sets, str]:
-    """The sets as the inventory asks for them; where they cannot be rendered here, what the hosts
-    would run all the same, and why.
+    """Return the rendered sets and "". If rendering fails here, return stand-in sets that only name
+    each host's units, and the error's sentence.
     """
     try:
         return tasks.render(cluster), ""
@@ -119,7 +119,7 @@ def rendered(cluster: Cluster) -> tuple[Sets, str]:
 
 
 def look(cluster: Cluster, sets: Sets, unrendered: str) -> Status:
-    """Look at the cluster."""
+    """Take a snapshot of the cluster and judge it."""
     partitions = sum(topic.partitions for topic in cluster.topics.values())
     more = A_PARTITION * partitions + A_BROKER * max(0, len(cluster.hosts) - 3)
     seen = snapshot(ask.everything(cluster, sets, seconds=round(SECONDS + more, 1)))
@@ -127,7 +127,7 @@ def look(cluster: Cluster, sets: Sets, unrendered: str) -> Status:
 
 
 def judged(cluster: Cluster, sets: Sets, unrendered: str, seen: Snapshot) -> Status:
-    """What a look showed, judged."""
+    """Judge a snapshot."""
     steps = {} if unrendered else due(cluster, sets, seen)
     missing = {} if unrendered else not_staged(sets, seen)
     return Status(

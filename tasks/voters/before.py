@@ -22,8 +22,8 @@ from cluster.words import listed
 
 
 def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -> Refused | None:
-    """Why the voters cannot be changed now. `everybody` is the cluster with all of them, `running`
-    the lists that they run with.
+    """Return why the voters cannot be changed now, or None. `everybody` is the cluster with old and
+    new voters; `running` has the voter lists that the servers run with.
     """
     sets = {name: [s for s in of if s.service == "kafka"] for name, of in
             tasks.rendered(everybody).items()}  # fmt: skip
@@ -40,7 +40,7 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
             why = f"{name} has a broker as well, and the inventory does not name it"
             after = f"name it under hosts, without a zookeeper_id; afterwards: fab remove {name}"
             return Refused(why, after)
-    # Who comes or goes in a step that was interrupted need not serve.
+    # A voter that joins or leaves in an interrupted step need not serve.
     steady = frozenset.intersection(*running)
     for name, node in everybody.voters.items():
         ill = health.serves(name, seen.voters.get(name))

@@ -1,7 +1,7 @@
 """`fab move-voter`: the running ensemble gets the inventory's voters, one at a time.
 
-A step is what an operator does for any other change: a deploy stages it, a roll makes it live.
-Each turn looks at who votes now: a command that was interrupted anywhere goes on when run again.
+Each step is an ordinary change: a deploy stages it, and a roll makes it live. Each turn looks at
+the current voters, so an interrupted command resumes when it is run again.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ STOP = 180.0  # seconds for a machine's services to end
 
 
 def main(dry: bool, yes: bool) -> int:
-    """Bring the ensemble to the inventory's voters; returns the exit code: 0 done, 1 not, 2 asked
-    nonsense, 130 Ctrl-C.
+    """Bring the ensemble to the inventory's voters. Return the exit code: 0 done, 1 not, 2 wrong
+    usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("voters of"), tasks.console()
     with ending("move-voter", "fab move-voter"):
@@ -61,7 +61,7 @@ def main(dry: bool, yes: bool) -> int:
 
 
 def look(cluster: Cluster) -> set[Voters]:
-    """The lists of voters that the voters run with which serve, wherever they are."""
+    """Return the voter lists that the serving voters run with, also outside the inventory."""
     port = cluster.ports.zookeeper
     asked: dict[str, Voters] = {}
     new = {node.address for node in cluster.nodes.values()}
@@ -77,8 +77,8 @@ def _members(address: str, timeout: float) -> Voters:
 
 
 def named(cluster: Cluster, voters: Voters) -> dict[str, str]:
-    """The names of the voters' machines that the inventory does not name, by address, as a host of
-    the cluster knows them; as far as one does.
+    """Return names, by address, for the voters that the inventory does not name. A host of the
+    cluster resolves them; addresses that no host knows are left out.
     """
     known = {node.address for node in cluster.nodes.values()}
     found = {}
@@ -93,7 +93,7 @@ def named(cluster: Cluster, voters: Voters) -> dict[str, str]:
 
 
 class Move:
-    """The steps. `everybody` is the cluster with all voters, those that go and those that come."""
+    """Takes the steps of a move. `everybody` is the cluster with both old and new voters."""
 
     def __init__(
         self,
@@ -105,11 +105,11 @@ class Move:
     ) -> None:
         self.cluster, self.console, self.everybody = cluster, console, everybody
         self.names, self.lock = names, lock
-        self.let_in = False  # whether firewalls still let in who was stopped
+        self.let_in = False  # whether firewalls still admit a voter that was stopped
 
     def run(self) -> int:
-        """Take one step after the other; then the others learn of it by a roll. Returns the exit
-        code. Raises OSError.
+        """Take the steps one by one, then roll the other services so that they learn the new
+        voters. Return the exit code. Raises OSError.
         """
         began, wanted = time.monotonic(), between.voters_of(self.cluster)
         while True:
@@ -129,7 +129,7 @@ class Move:
         return Roll(self.cluster, sets, lambda _: True, ROLLED, self.lock).run(yes=True)
 
     def take(self, running: Collection[Voters], voters: Voters) -> int:
-        """One step: until all of `voters` run with exactly these, and who goes is stopped."""
+        """Make all `voters` run with that list, stop any other, and return the exit code."""
         now = frozenset().union(*running)
         by_number = {v.zookeeper_id: v for v in self.everybody.voters.values()}
         goes = [by_number[number] for number, _ in now - voters]
@@ -152,15 +152,15 @@ class Move:
         return code
 
     def begin_empty(self, voter: Voter) -> None:
-        """Let one that comes start without data, unless it serves: it may have some of an earlier
-        try, and its start gate takes it for one that a last stand left out.
+        """Empty a joining voter's data, unless it serves already. Data from an earlier try would
+        make its start gate take it for a voter that a last stand left out.
         """
         address = f"{voter.address}:{self.cluster.ports.zookeeper}"
         if not questions.each(_members, {"": address}, ANSWER).get(""):
             connect.run(self.everybody, voter.name, commands.empty(), STOP)
 
     def lead_elsewhere(self, voter: Voter, others: Cluster) -> None:
-        """Let one of the others lead: who counts this voter no more could not follow it."""
+        """Move the lead off a leaving voter: voters that no longer count it cannot follow."""
         address = f"{voter.address}:{self.cluster.ports.zookeeper}"
 
         def leads() -> str:
@@ -171,7 +171,7 @@ class Move:
             return
 
         def silent() -> str:
-            """One of those that elect another."""
+            """Return the complaint about the first other voter that is silent, or ""."""
             seen = snapshot(ask.everything(others, {}, ("voters",)))
             away = (f"{name}: {of.complaint}" for name, of in seen.voters.items() if of.complaint)
             return next(away, "")
@@ -194,8 +194,8 @@ class Move:
 
 
 class Voting(Roll):
-    """The voters alone; `before_last` is done before the last of them, which leads, is restarted:
-    until then somebody knows the old list.
+    """A roll of the voters only. `before_last` runs before the last voter, the leader, restarts;
+    until then one voter still knows the old list.
     """
 
     task, again = "move-voter", "fab move-voter"
@@ -208,7 +208,7 @@ class Voting(Roll):
         super().__init__(cluster, sets, lambda step: step.service == "zookeeper", wait, lock)
 
     def take(self, step: Due) -> None:
-        """As a roll's."""
+        """Take a step as a roll does; before the last one, call `before_last`."""
         if self.count == 1:
             self.before_last()
         super().take(step)
