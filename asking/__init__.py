@@ -1,1 +1,1 @@
-"""What is asked of a running cluster and of its machines, for every command that wants to know."""
+"""The queries to a running cluster and its machines, shared by all commands."""

@@ -1,9 +1,8 @@
 """Asks a cluster everything at once: its hosts over SSH, its servers over their own protocols.
 
-Each question ends in time, whatever is dead, and its answer is plain JSON
-(cluster.observed.snapshot says of which shape): what was seen, or {"complaint": why it could not
-be}. Where this controller reaches no server, one of the machines that it reaches over SSH asks them
-in its place: "by" names it.
+Each query ends in time, whatever is dead. Its answer is plain JSON, in the shapes that
+cluster.observed.snapshot lists: what was seen, or {"complaint": why not}. If this controller
+reaches no server, a machine that it reaches over SSH asks the servers instead; "by" names it.
 """
 
 from __future__ import annotations
@@ -30,14 +29,14 @@ from standfast.servers import ask, ask_kafka
 from standfast.servers.ask_kafka import complaint
 
 LOOK = Path(__file__).with_name("look.py")
-# What the libraries say of a server that is away, the answers say better.
+# Silence the libraries' logs about absent servers: the answers' complaints say it better.
 for library in ("kafka", "zookeeper"):
     logging.getLogger(f"standfast.{library}").addHandler(logging.NullHandler())
     logging.getLogger(f"standfast.{library}").propagate = False
 SERVERS = ("voters", "registry", "brokers", "topics", "groups", "overrides")
 EVERYTHING = ("machines", *SERVERS)
-DOUBT = 1.0  # seconds without any server's answer, after which a machine is to ask them
-LONGER = 1.0  # seconds more that this may take
+DOUBT = 1.0  # seconds without any server's answer, after which a machine asks the servers
+LONGER = 1.0  # extra seconds for that machine
 
 
 def everything(
@@ -47,8 +46,8 @@ def everything(
     disks: bool = True,
     seconds: float = 20.0,
 ) -> dict[str, Any]:
-    """The answers of the whole cluster, or of some `parts` of it, within `seconds`. `sets` are the
-    rendered ones of each machine that is to be looked at.
+    """Return the answers of the whole cluster, or of some `parts`, within `seconds`. `sets` has the
+    rendered sets of each machine to look at.
     """
     until = time.monotonic() + seconds
     found: dict[str, Any] = {"at": time.time()}
@@ -70,8 +69,8 @@ def everything(
 
 
 def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
-    """What standfast.servers.ask is to ask of the cluster's servers; empty where that is
-    nothing.
+    """Return the request for standfast.servers.ask, or {} if `parts` names nothing that the servers
+    answer.
     """
     wanted, ports = [part for part in parts if part in SERVERS], cluster.ports
     if not wanted:
@@ -89,7 +88,7 @@ def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
 def by_way_of(
     cluster: Cluster, looks: Mapping[str, Future[Answer]], of: Mapping[str, Any], until: float
 ) -> dict[str, Any]:
-    """The servers' answers to the first machine that can be asked over SSH, if one can."""
+    """Ask the servers through the first machine that answers over SSH; {} if that fails."""
     names = ask.first(looks, lambda a: "complaint" not in a, until)
     left = until - time.monotonic()
     if not names or left <= 0:
@@ -106,7 +105,7 @@ def by_way_of(
 
 
 def overrides(cluster: Cluster, broker_id: int) -> Answer:
-    """The settings that a broker was given while it ran."""
+    """Ask for a broker's dynamic settings."""
     return ask_kafka.overrides(broker_id, cluster.bootstrap.split(","))
 
 
@@ -124,7 +123,7 @@ def registry(cluster: Cluster) -> Answer:
 
 
 def machine(cluster: Cluster, name: str, look_at: Mapping[str, Any], seconds: float = 20) -> Answer:
-    """What asking/look.py sees on a machine; `look_at` is cluster.observed.look_at.asked's."""
+    """Run asking/look.py on a machine. cluster.observed.look_at.asked builds `look_at`."""
     try:
         return read(connect.run(cluster, name, command(look_at), seconds))
     except OSError as error:
@@ -134,7 +133,7 @@ def machine(cluster: Cluster, name: str, look_at: Mapping[str, Any], seconds: fl
 
 
 def read(printed: str) -> Answer:
-    """What asking/look.py printed."""
+    """Parse the output of asking/look.py. Malformed JSON becomes a complaint."""
     try:
         answer: Answer = json.loads(printed)
     except ValueError as error:

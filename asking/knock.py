@@ -1,9 +1,9 @@
 """Whether the ports of other machines can be reached. Sent over SSH, and run by the machine's own
 Python; needs nothing but the standard library.
 
-`listen` holds ports that nobody listens on yet, until its input ends; `knock` tries each of many;
-`reach` does so, and ends with 1 and a sentence where one of them does not answer.
-argv: the word, and the places as JSON, each [address, port].
+`listen` holds the free ports open until its input ends. `knock` tries each place. `reach` does the
+same, and exits with 1 and a sentence if a place does not answer. argv: the word, and the places as
+JSON, each [address, port].
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 OPEN, REFUSED, SILENT = "open", "refused", "silent"
 PATIENCE = 3.0  # seconds for an answer
-LONGEST = 60  # seconds that a port is held, whatever becomes of who asked
+LONGEST = 60  # seconds at most that a port is held, even if the caller dies
 Place = tuple[str, int]
 
 

@@ -1,9 +1,9 @@
 """Looks at a machine, on the machine itself; prints all that was asked as one JSON object.
 
 Sent over SSH and run by the host's own Python as root: it changes nothing, and imports nothing but
-the standard library. argv[1] is what to look at (cluster.observed.look_at makes it). Where what
-decides does not answer, all is {"complaint": why}: a unit that nobody told of looks like one that
-is down.
+the standard library. argv[1] is what to look at (cluster.observed.look_at makes it). If an
+essential source such as systemd fails, the whole answer is {"complaint": why}. Otherwise a unit
+without a report would look as if it were down.
 
 Over 300 lines: it travels to the machine as one file.
 """
@@ -32,15 +32,15 @@ ENSEMBLE = "/etc/standfast/ensemble/record.json"
 IDENTITIES = SETS / "identity"
 ALERTS = Path("/var/lib/standfast/alert/state.json")
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
-RULES = "nft -st list table inet standfast"  # -st: without what is counted, and who was refused
+RULES = "nft -st list table inet standfast"  # -st: without counters and refused addresses
 LATEST = 40  # entries of the journal
-SYSTEMD = 10.0  # seconds for its answer
+SYSTEMD = 10.0  # seconds for systemd's answer
 NO_LINK = (errno.ENOENT, errno.ENOTDIR, errno.EINVAL, errno.ESRCH)
 CAP_SYS_RESOURCE = 24
 
 
 def said(*command: str) -> str:
-    """What a command prints; nothing where it fails or is missing."""
+    """Return a command's output; "" if the command is missing or times out."""
     try:
         return subprocess.run(command, capture_output=True, text=True, timeout=10).stdout.strip()
     except (OSError, subprocess.TimeoutExpired):
@@ -48,7 +48,7 @@ def said(*command: str) -> str:
 
 
 def text(path: str | Path) -> str:
-    """A file's text; nothing where it cannot be read."""
+    """Return a file's text; "" if it cannot be read."""
     try:
         return Path(path).read_text(encoding="utf-8", errors="replace")
     except OSError:
@@ -69,7 +69,7 @@ def owner(status: os.stat_result) -> str:
 
 
 def link(path: str | Path) -> str | None:
-    """Where a link points; None where it is none. Raises OSError where the disk does not say."""
+    """Return a link's target, or None if the path is no link. Raises other OSErrors."""
     try:
         return str(Path(path).readlink())
     except OSError as error:
@@ -79,7 +79,7 @@ def link(path: str | Path) -> str | None:
 
 
 def files(folder: Path, secrets: list[str]) -> dict[str, Any]:
-    """A set's files; of a secret, and of what is closed to others, everything but the text."""
+    """Describe a set's files. The text of secrets and of files closed to others is left out."""
     found = {}
     for path in sorted(p for p in folder.iterdir() if p.is_file()):
         content, status = path.read_bytes(), path.stat()
@@ -94,7 +94,7 @@ def files(folder: Path, secrets: list[str]) -> dict[str, Any]:
 
 
 def sets(asked: Mapping[str, list[str]]) -> dict[str, Any]:
-    """The sets of each service: links, what runs, the files of what these name."""
+    """Return each service's links, its started and running set, and the files of these sets."""
     found = {}
     for service, secrets in asked.items():
         folder, run = SETS / service, Path("/run/standfast", service)
@@ -110,7 +110,7 @@ def sets(asked: Mapping[str, list[str]]) -> dict[str, Any]:
 
 
 def units(names: list[str], properties: Iterable[str]) -> dict[str, dict[str, str]]:
-    """systemd's properties of each unit. Raises OSError where it does not tell of all of them."""
+    """Return systemd's properties of each unit. Raises OSError if any unit is not reported."""
     if not names:
         return {}
     command = ["systemctl", "show", "-p", ",".join(sorted({"Id", *properties})), *names]
@@ -186,8 +186,8 @@ def mount(path: str) -> tuple[str, list[str]]:
 
 
 def disks(patterns: Iterable[str]) -> dict[str, Any]:
-    """The file system under each directory that matches, and the bytes that this takes of it: all,
-    and what was written to in the last 24 hours.
+    """Describe the file system under each matching directory, and the bytes that the directory
+    uses: in all, and in files written within the last 24 hours.
     """
     found = {}
     for path in [str(p) for of in patterns for p in Path("/").glob(of[1:]) if p.is_dir()]:
@@ -238,7 +238,7 @@ def journal() -> list[Any]:
 
 
 def record(path: str) -> Any:
-    """A JSON file, which appears whole; None where there is none. Raises OSError, ValueError."""
+    """Read a JSON file that is written atomically; None if missing. Raises OSError, ValueError."""
     try:
         return json.loads(Path(path).read_text(encoding="utf-8"))
     except FileNotFoundError:
@@ -267,8 +267,8 @@ def identities() -> dict[str, dict[str, str]]:
 
 
 def firewall(unit: str) -> dict[str, Any]:
-    """The rules that are loaded, and those that the file in use means. nft writes both in a way of
-    its own, so the file is loaded into an empty network. `beside`: other firewalls that filter.
+    """Return the loaded rules, the current file's rules, and other active firewalls (`beside`). nft
+    prints rules in its own form, so the file is loaded into an empty network namespace.
     """
     made = ("unshare", "--net", "sh", "-c", f"nft -f {FIREWALL} && {RULES}")
     beside = ["ufw"] if re.search(r"^ENABLED=yes", text("/etc/ufw/ufw.conf"), re.M) else []
@@ -284,15 +284,15 @@ def firewall(unit: str) -> dict[str, Any]:
 
 
 def synchronised() -> bool:
-    """Whether the kernel thinks its clock right within 16 s. timedatectl says the same, and starts
-    a service for it.
+    """Whether the kernel's estimate of its clock error is under 16 s. timedatectl would say the
+    same, but starts a service to do so.
     """
-    timex = (ctypes.c_long * 64)()  # adjtimex(2): the fourth is the largest error, in microseconds
+    timex = (ctypes.c_long * 64)()  # adjtimex(2): field 3 is the maximum error, in microseconds
     return bool(ctypes.CDLL(None).adjtimex(timex) >= 0 and timex[3] < 16_000_000)
 
 
 def look(asked: Mapping[str, Any]) -> dict[str, Any]:
-    """All that is asked. Raises OSError, ValueError."""
+    """Return everything that is asked. Raises OSError, ValueError."""
     shown = units(asked["units"], asked["properties"])
     running = processes(shown)
     bounds = re.search(r"^CapBnd:\s*(\S+)", text("/proc/1/status"), re.M)

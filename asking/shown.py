@@ -1,8 +1,8 @@
 """Which certificate each server of a machine shows. Sent over SSH, and run by the machine's own
 Python as root; needs nothing but the standard library.
 
-argv: the places, "address:port". Prints by place, as JSON, {"certificate": PEM}, whether that has
-ended or not; or {"complaint": why there is none}.
+argv: the places, "address:port". Prints JSON by place: {"certificate": PEM}, even if the
+certificate has expired, or {"complaint": why there is none}.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ def shown(place: str, own: Path = OWN, patience: float = PATIENCE) -> dict[str, 
     """What one server shows."""
     host, _, port = place.rpartition(":")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # It is looked at, and nothing is told to who shows it.
+    # No verification: the certificate is only read, and no data is sent to the server.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
-        if own.exists():  # a server logs who comes without
+        if own.exists():  # a server logs clients that have no certificate
             context.load_cert_chain(own)
         with (
             socket.create_connection((host, int(port)), patience) as plain,
@@ -38,7 +38,7 @@ def shown(place: str, own: Path = OWN, patience: float = PATIENCE) -> dict[str, 
 
 
 def main(places: list[str]) -> None:
-    """Ask all of them at once, and print what they show."""
+    """Ask all servers at once, and print their certificates."""
     with ThreadPoolExecutor(max_workers=max(1, len(places))) as pool:
         print(json.dumps(dict(zip(places, pool.map(shown, places), strict=True))))
 

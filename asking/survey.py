@@ -1,8 +1,7 @@
-"""Looks at a machine that nothing may ever have been deployed on, on the machine itself; prints one
-JSON object.
+"""Print, as one JSON object, a preflight's survey of this machine, which may still be bare.
 
-Sent with asking/look.py, which it adds to, and run as that is. argv[1] is what look is asked, and
-under "survey" what this is.
+It extends asking/look.py, and is sent and run together with it. argv[1] is look's request, with
+this script's own request under "survey".
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ LOCKS = ("/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/apt/list
 
 
 def disk(path: str) -> dict[str, Any]:
-    """The file system that a directory will lie on which is not there yet."""
+    """Describe the file system that a directory will be on, even if it does not exist yet."""
     place = next(p for p in (Path(path), *Path(path).parents) if p.is_dir())
     size = os.statvfs(place)
     kind, options = look.mount(str(place))
@@ -32,15 +31,15 @@ def disk(path: str) -> dict[str, Any]:
 
 
 def noexec(paths: Iterable[str]) -> list[str]:
-    """Those of the directories, or of what they will lie in, whose programs the kernel will not
-    run.
+    """Return the `paths` on a noexec mount. A path that does not exist yet is judged by its nearest
+    parent.
     """
     places = {p: next(d for d in (Path(p), *Path(p).parents) if d.is_dir()) for p in paths}
     return [path for path, at in places.items() if os.statvfs(at).f_flag & os.ST_NOEXEC]
 
 
 def installing(locks: Iterable[str] = LOCKS) -> str:
-    """The program that holds a lock of apt's or dpkg's; nothing where none does."""
+    """Return the program that holds a lock of apt's or dpkg's; "" if none does."""
     inodes = {str(Path(path).stat().st_ino) for path in locks if Path(path).exists()}
     for line in look.text("/proc/locks").splitlines():
         found = re.search(r"WRITE (\d+) \w+:\w+:(\d+) ", line)
@@ -50,7 +49,7 @@ def installing(locks: Iterable[str] = LOCKS) -> str:
 
 
 def namespaces() -> str:
-    """Why no process can be given namespaces of its own; nothing where it can."""
+    """Return why a process cannot get namespaces of its own; "" if it can."""
     command = ["unshare", "--mount", "--user", "true"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=10)
     return done.stderr.strip() if done.returncode else ""

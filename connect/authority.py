@@ -48,9 +48,9 @@ PASSPHRASE = "passphrase"
 
 @dataclass(frozen=True)
 class Authority:
-    """`security` is the inventory's entry. `certificates` are those of the authorities, as
-    cluster.renewal.certificates.authorities has them. `trial` is the folder of authorities that are
-    tried, and sign for nobody yet.
+    """Signs certificates. `security` is the inventory's entry. `certificates` is the result of
+    cluster.renewal.certificates.authorities. `trial` is the folder of authorities that are being
+    tested, and sign for nobody yet.
     """
 
     security: Security
@@ -59,12 +59,12 @@ class Authority:
 
     @property
     def folder(self) -> Path:
-        """Where all of it lies."""
+        """The authorities' folder."""
         return self.security.authority
 
     def signed(self, identity: Identity, request: str) -> str:
-        """The certificate for whoever made a request, as PEM. Of the request only the public key
-        counts: who it is for, the inventory says. Raises OSError.
+        """Sign a request, and return the certificate as PEM. Only the request's public key is used;
+        the subject comes from the inventory. Raises OSError.
         """
         name, key = identity.authority, signing.public_key(identity, request)
         place = (self.trial or certificates.signing(self.folder, name)) / f"{name}.key"
@@ -79,15 +79,15 @@ class Authority:
         return made
 
     def files(self, identity: Identity) -> dict[str, str]:
-        """A whole identity, its key made here: for who works here, and for an application's machine
-        that is none of the cluster's. Raises OSError.
+        """Return an identity's files, with a key made on this controller. This is for the operator,
+        and for applications outside the cluster. Raises OSError.
         """
         key, request = signing.request(identity)
         return {**beside(identity, self.certificates), OWN: key + self.signed(identity, request)}
 
     def give(self, wanted: Sequence[Identity], run: Callable[[str], str]) -> None:
-        """Make identities anew on a machine: that makes the keys, and here they are signed. `run`
-        runs a command there, as root, and returns what it prints. Raises OSError.
+        """Renew identities on a machine: the machine makes the keys, and this controller signs.
+        `run` runs a command there as root, and returns its output. Raises OSError.
         """
         asked = commands.requests(run(commands.ask(wanted)))
         if len(asked) != len(wanted):
@@ -99,8 +99,8 @@ class Authority:
         run(commands.put(made))
 
     def kept(self, identity: Identity) -> Path:
-        """The folder, beside the authorities, with an identity that is made here: for who works
-        here, and for applications. It is made or renewed where that is due. Raises OSError.
+        """Return the folder, beside the authorities, of the operator's or an application's
+        identity. Make or renew the identity first if that is due. Raises OSError.
         """
         folder = self.folder / identity.name
         there = {p.name: _read(p) for p in folder.glob("*")} if folder.is_dir() else {}
@@ -108,7 +108,7 @@ class Authority:
         if wrong(identity, there, self.certificates, now):
             try:
                 write(folder, self.files(identity))
-            except OSError:  # who may not sign here works on with what is still valid
+            except OSError:  # an operator who cannot sign goes on with a valid certificate
                 if OWN not in there or foreign(there, self.certificates) or ended({"": there}, now):
                     raise
         return folder
@@ -149,7 +149,7 @@ class Authority:
 
 
 def of(cluster: Cluster) -> Authority:
-    """The authorities of a cluster with `security`, made where there are none. Raises OSError."""
+    """Return a secured cluster's authorities, after making them if needed. Raises OSError."""
     assert cluster.security
     folder = cluster.security.authority
     _provide(cluster.security, folder, cluster.name)
@@ -160,8 +160,8 @@ def of(cluster: Cluster) -> Authority:
 
 
 def successors(cluster: Cluster) -> Path:
-    """The folder of the authorities that are to take over, made where there is none. Nobody
-    believes them yet. Raises OSError, also where they or the old ones cannot sign.
+    """Return the folder of the successor authorities, after making them if needed. Nobody trusts
+    them yet. Raises OSError, also if the old or the new authorities cannot sign.
     """
     assert cluster.security
     folder = cluster.security.authority / NEXT
@@ -180,8 +180,8 @@ def successors(cluster: Cluster) -> Path:
 
 
 def retire(folder: Path) -> None:
-    """Put the successors in the old authorities' place, whose keys are gone then. The successors'
-    own folder signs until the last moment, so a second run ends what one began. Raises OSError.
+    """Replace the old authorities with their successors; the old keys are lost. The successors'
+    folder signs until the last moment, so a second run finishes an interrupted one. Raises OSError.
     """
     for name in (f"{one}.{kind}" for one in AUTHORITIES for kind in ("key", "crt")):
         if (folder / NEXT / name).exists():
@@ -206,7 +206,7 @@ def write(folder: Path, files: Mapping[str, str]) -> None:
 
 
 def _provide(security: Security, folder: Path, cluster: str) -> None:
-    """See that a folder has two authorities. Raises OSError."""
+    """Make sure that a folder has two different authorities. Raises OSError."""
     if not (folder / f"{CLUSTER}.crt").exists() and not security.sign:
         _make(security, folder, cluster)
     keys = []
@@ -220,7 +220,7 @@ def _provide(security: Security, folder: Path, cluster: str) -> None:
 
 
 def _make(security: Security, folder: Path, cluster: str) -> None:
-    """The authorities' keys, all of them or none: another command may begin with it as well."""
+    """Make the authorities' keys, all or none: another command may be making them too."""
     first = folder == security.authority
     own = first and not security.passphrase
     phrase = secrets.token_urlsafe(32) if own else passphrase(security)
@@ -228,7 +228,7 @@ def _make(security: Security, folder: Path, cluster: str) -> None:
     new = Path(tempfile.mkdtemp(prefix=f".{folder.name}-", dir=folder.parent))  # mode 0700
     if own:
         _write(new / PASSPHRASE, f"{phrase}\n")
-    # ZooKeeper keeps one authority of a name: a successor needs another.
+    # ZooKeeper keeps only one authority per name, so a successor needs a new name.
     since = "" if first else f" {datetime.now(UTC):%Y-%m-%d} {secrets.token_hex(2)}"
     for name in AUTHORITIES:
         made = signing.authority(identities.subject(cluster, f"{name} authority{since}"), phrase)
@@ -243,7 +243,7 @@ def _make(security: Security, folder: Path, cluster: str) -> None:
 
 
 def passphrase(security: Security) -> str:
-    """What the authorities' keys are encrypted with. Raises OSError."""
+    """Return the passphrase of the authorities' keys. Raises OSError."""
     if security.passphrase:
         return fields.secret(security.passphrase, "security.passphrase", PASSPHRASE)
     return _read(security.authority / PASSPHRASE).strip()

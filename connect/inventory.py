@@ -21,16 +21,16 @@ from connect import quick
 from lab.machine import LabError, enter
 from standfast import clients, textfile
 
-WITHOUT = "WITHOUT"  # names the machines that are down for days: of make, and of fab's --without
-# Set for the deploys of `fab move-voter`: who votes between two of its steps.
+WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
+# Set for the deploys of `fab move-voter`: the voters between two of its steps.
 VOTERS = "STANDFAST_VOTERS"
-SECURING = "STANDFAST_SECURING"  # is set for the deploys of `fab secure`
+SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure`
 NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` last deployed
 
 
 def die(message: str, code: int = 1) -> NoReturn:
-    """End with one message on stderr: 1 where something failed, 2 where what was asked makes no
-    sense.
+    """Print `message` on stderr and exit. By convention `code` is 1 for a failure, and 2 for wrong
+    usage.
     """
     for line in message.splitlines():
         print(f"standfast: {line}", file=sys.stderr)
@@ -41,9 +41,9 @@ def die(message: str, code: int = 1) -> NoReturn:
 def cluster() -> Cluster:
     """The cluster that INVENTORY names (default: the lab), without the machines that WITHOUT names.
 
-    It is for where a process begins, and for pyinfra's roles and pytest's checks, which nobody can
-    hand a cluster. Everything else takes the cluster as a parameter. Prints every problem of the
-    file, and exits with 2.
+    Call it only where a process begins, and in pyinfra's roles and pytest's checks, which cannot be
+    passed a cluster. All other code takes the cluster as a parameter. If the file has problems,
+    this prints them all and exits with 2.
     """
     path = Path(os.environ.get("INVENTORY") or ROOT / "inventory" / "lab.yml")
     try:
@@ -60,7 +60,7 @@ def cluster() -> Cluster:
 
 
 def at_its_stage(of: Cluster) -> Cluster:
-    """An inventory's cluster as it is while `fab secure` moves it: every command acts on that."""
+    """Return the cluster at the stage that `fab secure` noted, which every command acts on."""
     if not of.security or not (path := of.security.authority / NOTE).exists():
         return of
     try:
@@ -119,7 +119,7 @@ def begin(doing: str) -> Cluster:
         except LabError as error:
             die(str(error))
     if found.without:
-        from connect.ssh import answer  # which needs this module
+        from connect.ssh import answer  # late: connect.ssh imports this module
 
         if there := answer(found, found.without):
             die(f"{', '.join(there)} can be reached: --without is for a machine that is off")

@@ -1,4 +1,4 @@
-"""Spares each command the CPU that it would spend on compiling templates and on seeking garbage."""
+"""Save each command the CPU time of compiling templates and of needless garbage collection."""
 
 from __future__ import annotations
 

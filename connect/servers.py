@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 
 def zookeeper_answer(address: str, word: str, timeout: float = CONNECT_SECONDS) -> str:
-    """What the ZooKeeper at "host:port" answers to a four-letter word. Raises OSError; `timeout`
-    in seconds.
+    """Return the answer of the ZooKeeper at "host:port" to a four-letter word. `timeout` is in
+    seconds. Raises OSError.
     """
     from standfast.servers import questions
 
@@ -25,7 +25,7 @@ def zookeeper_answer(address: str, word: str, timeout: float = CONNECT_SECONDS) 
 
 
 def registry(cluster: Cluster, timeout: float = 2 * CONNECT_SECONDS) -> dict[str, Any]:
-    """What ZooKeeper holds of Kafka, as standfast.servers.ask has it; any voter is asked."""
+    """Ask any voter for Kafka's nodes, and return them as standfast.servers.ask.nodes does."""
     from standfast.servers import ask
 
     return ask.nodes(cluster.zookeeper_connect.split(","), timeout)
@@ -44,7 +44,7 @@ def producer(cluster: Cluster, settings: dict[str, str]) -> Producer:
 
 
 def consumer(cluster: Cluster, group: str, **more: str) -> Consumer:
-    """A client that looks and changes nothing, as clients.reader has it."""
+    """Return a consumer that only reads and changes nothing (clients.reader)."""
 
     return clients.reader(group, cluster.bootstrap.split(","), **more)
 
@@ -58,8 +58,8 @@ def topic_log(
     isolation: str = "read_committed",
     **more: Any,
 ) -> TopicLog:
-    """A topic's records, to be read once; `more` are TopicLog's further fields. With the isolation
-    "read_uncommitted" also those of transactions that are open or were aborted, and all behind.
+    """Return a topic's records, to be read once; `more` are further fields of TopicLog. With
+    "read_uncommitted" they include open and aborted transactions, and the records behind them.
     """
     from standfast.servers.topic_log import TopicLog
 

@@ -13,8 +13,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 
 from cluster.security.identities import Identity
 
-LASTS = timedelta(days=3650)  # an authority's own certificate
-EARLIER = timedelta(days=1)  # a machine's clock may be behind this one's
+LASTS = timedelta(days=3650)  # the lifetime of an authority's own certificate
+EARLIER = timedelta(days=1)  # backdating: a machine's clock may be behind the controller's
 SIGNS = x509.KeyUsage(
     digital_signature=False, content_commitment=False, key_encipherment=False,
     data_encipherment=False, key_agreement=False, key_cert_sign=True, crl_sign=True,
@@ -44,7 +44,7 @@ def request(identity: Identity) -> tuple[str, str]:
 
 
 def public_key(identity: Identity, request: str) -> ec.EllipticCurvePublicKey:
-    """The key that a request is for. Raises OSError where it is no request of that key."""
+    """Return a request's public key. Raises OSError unless that EC key signed the request."""
     try:
         asked = x509.load_pem_x509_csr(request.encode())
         whole = asked.is_signature_valid
@@ -59,7 +59,7 @@ def public_key(identity: Identity, request: str) -> ec.EllipticCurvePublicKey:
 def certificate(
     identity: Identity, key: ec.EllipticCurvePublicKey, life: timedelta, issuer: str, signs: Any
 ) -> str:
-    """The certificate of an identity's key. `issuer` is the authority's, `signs` its own key."""
+    """Sign an identity's `key`. `issuer` is the authority's certificate, `signs` its key."""
     by = x509.load_pem_x509_certificate(issuer.encode())
     made = (
         _begun(x509.Name.from_rfc4514_string(identity.subject), by.subject, key, life)
@@ -75,7 +75,7 @@ def certificate(
 
 
 def unfit(identity: Identity, key: ec.EllipticCurvePublicKey, pem: str, life: timedelta) -> str:
-    """Why a certificate that others signed does not do for an identity's key; "" where it does."""
+    """Return why an externally signed certificate is unfit for an identity's key, or ""."""
     found = x509.load_pem_x509_certificate(pem.encode())
     if found.public_key() != key:
         return "is for another key than the request's"

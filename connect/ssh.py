@@ -1,4 +1,4 @@
-"""The machines, over SSH: one connection to each is kept open, whoever asks."""
+"""Run commands on the machines over SSH. All callers share one open connection per machine."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ if TYPE_CHECKING:
     from pyinfra.api.host import Host
 
 CONNECT_SECONDS = 3
-# What it says of a machine that hangs, with tracebacks, the sentences here say better.
+# Silence paramiko's tracebacks about machines that hang: the errors here say it better.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 logging.getLogger("paramiko").propagate = False
 T = TypeVar("T")
-# SSH's settings, by what they are made of: read once, though all machines are asked at once.
+# SSH's settings, cached by their inputs: they are read once, though many threads ask at once.
 _files: dict[object, sshsettings.Files] = {}
 _reading = threading.Lock()
-# pyinfra's connections, by machine: a deploy's lock needs no others.
+# pyinfra's connections, by machine. A deploy's lock uses these instead of opening its own.
 lent: dict[str, Transport] = {}
 
 
 def ssh_files(cluster: Cluster) -> sshsettings.Files:
-    """What each tool that connects to the machines of `cluster` reads of SSH's settings. Ends with
-    a sentence, and exit 2, where ssh cannot read them.
+    """Return the SSH settings files that all tools use for the machines of `cluster`. Exit with 2
+    and a sentence if ssh cannot read the settings.
     """
     addresses = tuple((name, machine.address) for name, machine in cluster.machines.items())
     with _reading:
@@ -60,14 +60,14 @@ def read_ssh_anew() -> None:
 
 
 def ready(cluster: Cluster, host: Host) -> None:
-    """Make pyinfra's connection fit for a deploy, which ends here where sudo wants a password:
-    pyinfra would ask the user for it, once a machine.
+    """Prepare pyinfra's connection for a deploy. Raises DeployError if `sudo -n` fails: pyinfra
+    would otherwise ask the user for a password, once per machine.
     """
     from pyinfra.api.exceptions import DeployError
 
     client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
     if transport := client.get_transport():
-        _at_once(transport.sock, 5 * CONNECT_SECONDS)  # it has the lock, and is not made anew
+        _at_once(transport.sock, 5 * CONNECT_SECONDS)  # it carries the lock, and is never reopened
     _, output, errors = client.exec_command("sudo -n true", timeout=10 * CONNECT_SECONDS)
     if output.channel.recv_exit_status():
         said = errors.read().decode(errors="replace").strip()
@@ -75,7 +75,7 @@ def ready(cluster: Cluster, host: Host) -> None:
 
 
 def sudo_refused(cluster: Cluster, said: str) -> str:
-    """What to do where `sudo -n` said that it wants a password; "" where it said no such thing."""
+    """Return the remedy if `sudo -n` said that it wants a password; otherwise ""."""
     if not re.search(r"^sudo\S*: .*(password|authentication)", said, re.M):
         return ""
     user = cluster.ssh.user
@@ -84,12 +84,12 @@ def sudo_refused(cluster: Cluster, said: str) -> str:
 
 
 def _at_once(sock: Any, seconds: int = CONNECT_SECONDS) -> None:
-    """Send each command at once: paramiko leaves Nagle's algorithm on, 45 ms a command in place of
-    3. A jump host's pipe has no such thing.
+    """Turn off Nagle's algorithm, which paramiko leaves on: a command takes 3 ms instead of 45. A
+    jump host's pipe is no socket, and is left alone.
     """
     if hasattr(sock, "setsockopt"):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # What a dead machine leaves unanswered fails, in place of waiting for minutes.
+        # Data sent to a dead machine fails after `seconds`, instead of after minutes.
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000 * seconds)
 
 
@@ -103,7 +103,7 @@ def _made(cluster: Cluster, name: str) -> Connection:
         name,
         config=Config(runtime_ssh_path=str(files.plain)),
         connect_timeout=CONNECT_SECONDS,
-        # A host that stands still takes connections, and never says a word on them.
+        # A frozen host accepts connections, but never answers on them.
         connect_kwargs=dict.fromkeys(("banner_timeout", "auth_timeout"), CONNECT_SECONDS),
     )
     # fabric adds unknown keys by itself and never reads known_hosts (fabric issue 2071).
@@ -113,7 +113,7 @@ def _made(cluster: Cluster, name: str) -> Connection:
 
 
 def way(cluster: Cluster, name: str) -> tuple[str, int, bool]:
-    """Where SSH goes for a machine: address, port, and whether through others."""
+    """Return SSH's route to a machine: address, port, and whether it uses a jump host."""
     connection = _made(cluster, name)
     return connection.host, connection.port, bool(connection.gateway)
 
@@ -132,8 +132,8 @@ def _kept(files: sshsettings.Files, name: str) -> _Kept:
 
 
 def _connected(cluster: Cluster, name: str) -> Connection:
-    """The open connection to a machine, or a new one. One that the machine no longer knows (it was
-    switched off, and on) is found before anything is run over it.
+    """Return the open connection to a machine, or a new one. An open connection is tested first,
+    since the machine may have been restarted meanwhile.
     """
     import paramiko
 
@@ -155,7 +155,7 @@ def _connected(cluster: Cluster, name: str) -> Connection:
 
 
 def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
-    """Those of the machines that answer to anything, if only with a refusal."""
+    """Return the machines that answer at any port, if only with a refusal."""
     from standfast.servers import questions
 
     def reached(name: str) -> bool:
@@ -170,8 +170,8 @@ def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
 
 
 def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
-    """What `command` prints on the machine `name` of `cluster`, as root. Raises OSError with one
-    sentence where it fails or takes longer than `seconds`.
+    """Run `command` as root on the machine `name`, and return its output. Raises OSError with one
+    sentence if it fails or takes longer than `seconds`.
     """
     result = ended(cluster, name, command, seconds)
     if result.exited == -1:  # paramiko's word for no exit code
@@ -183,8 +183,8 @@ def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
 
 
 def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Result:
-    """How `command` ended on the machine `name`, as root: `exited`, `stdout` and `stderr`. Raises
-    OSError with one sentence where it cannot be run, or takes longer than `seconds`.
+    """Run `command` as root on the machine `name`; return `exited`, `stdout` and `stderr`. Raises
+    OSError with one sentence if it cannot be run, or takes longer than `seconds`.
     """
     try:
         # in_stream: fabric would hand this process's own input to the remote command.
@@ -217,7 +217,7 @@ def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
 
 
 def session(cluster: Cluster, name: str) -> Channel:
-    """A bare session on the machine `name`, for what outlasts a command. Raises OSError."""
+    """Open a bare session on the machine `name`, for a long-lived command. Raises OSError."""
     import paramiko
 
     try:
@@ -229,8 +229,8 @@ def session(cluster: Cluster, name: str) -> Channel:
 
 
 def each(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T | OSError]:
-    """`work(name)` for every machine at once; a machine that cannot be asked has its OSError as
-    its answer.
+    """Call `work(name)` for all machines at once. Return each machine's result, or the OSError that
+    its call raised.
     """
 
     def guarded(name: str) -> T | OSError:

@@ -26,7 +26,7 @@ _asking: dict[tuple[str, type[FactBase]], threading.Lock] = defaultdict(threadin
 
 
 def once(of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
-    """What a fact says of a host, asked once a deploy.
+    """Return a host's fact, which is asked only once per deploy.
 
     A dozen operations ask for the same facts, and so do the other hosts' greenlets, which judge the
     whole cluster. The answer stays true for them: an operation changes only its own service, and
@@ -64,8 +64,8 @@ def ask_together(*facts: type[FactBase]) -> None:
 
 
 def or_stop(work: Callable[P, T]) -> Callable[P, T]:
-    """Let what is wrong on the controller (an archive, a password's file) end the deploy with
-    its one sentence.
+    """Wrap `work` so that a fault on the controller (a missing archive or password file) ends the
+    deploy with one sentence.
     """
 
     @wraps(work)
@@ -92,7 +92,7 @@ def until(condition: str, seconds: int, sentence: str) -> str:
 
 
 def ready(sets: Iterable[FileSet]) -> dict[str, str]:
-    """By service, the shell command that waits until systemd has started it."""
+    """Return, by service, the shell command that waits until its unit is active."""
     late = "{0} was not ready within 60 s: journalctl -u {0}"
     active = "systemctl is-active --quiet"
     return {s.service: until(f"{active} {s.unit}", 60, late.format(s.unit)) for s in sets}
@@ -116,5 +116,5 @@ def _rendered(name: str) -> dict[str, FileSet]:
 
 
 def rendered(name: str | None = None) -> dict[str, FileSet]:
-    """The rendered sets of a machine (this one), by service, in the order in which they start."""
+    """Return the rendered sets of a machine (default: this one), by service, in start order."""
     return _rendered(name or host.name)

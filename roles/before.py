@@ -1,6 +1,6 @@
-"""What comes before anything is changed on any host: the lock, what is refused, what is the roll's.
+"""A deploy's preliminaries: take the lock, check for refusals, and report what needs a roll.
 
-The first host judges the last two for the whole cluster.
+The first host does the last two for the whole cluster.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ _asking = threading.Lock()
 
 
 def lock_others_out() -> None:
-    """Let nobody else deploy or roll until this deploy ends; before anything is looked at. A dry
-    one changes nothing, and needs no lock; nor does one that the lock's holder started.
+    """Take the lock until this deploy ends; call this before looking at any host. A dry run needs
+    no lock, and neither does a deploy that the lock's holder started.
     """
     if "--dry" not in sys.argv and lock.HELD not in os.environ:
         with _asking:
@@ -60,13 +60,13 @@ def _lock() -> None:
 
 def _lost() -> None:
     logger.error(f"standfast: it stood still for {lock.SILENCE} s, and lost its lock: deploy again")
-    os._exit(1)  # what it saw of the hosts may be true no more
+    os._exit(1)  # what the deploy saw of the hosts may be out of date
 
 
 def _answered(read: Callable[[], str], prompt: object = "") -> str:
-    """As input(), which pyinfra asks its user with: that would stop the lock's signs of life."""
+    """Replace input(), which pyinfra prompts with and which would block the lock's heartbeat."""
     print(prompt, end="", flush=True)
-    select.select([sys.stdin], [], [])  # gevent's
+    select.select([sys.stdin], [], [])  # gevent's select lets the heartbeat run
     return read()
 
 
@@ -80,7 +80,7 @@ def refuse() -> None:
     the running servers, the topics, a last stand, or what others left on a machine.
     """
     if not _is_first():
-        read(host)  # each at itself, at the same time: the first waits for all of them
+        read(host)  # all hosts are read in parallel; the first host waits for them
         return
     with ThreadPoolExecutor(1) as beside:
         asked = beside.submit(differences, inventory.get_group("kafka")[0])
@@ -98,7 +98,7 @@ def refuse() -> None:
 
 
 def report() -> None:
-    """Say what runs on something else than will be staged, and why: the roll makes it live."""
+    """Warn of each service that runs another set than will be staged, and so needs a roll."""
     if not _is_first():
         return
     for path, encrypted in cluster().secrets.items():
@@ -130,13 +130,13 @@ def _is_first() -> bool:
 
 
 def _machines() -> dict[str, MachineSeen]:
-    """Every machine as it was seen, but for those where nothing is yet."""
+    """Return every node as it was seen, except those that are still bare."""
     looks = {h.name: read(h) for h in inventory.get_group("node")}
     return {name: seen for name, seen in looks.items() if seen is not None}
 
 
 def _snapshot(machines: dict[str, MachineSeen]) -> Snapshot:
-    """Of a deploy, which asks no server."""
+    """Return a snapshot of the machines only: a deploy asks no server."""
     why = "was not asked"
     return Snapshot(0.0, {}, Registry(complaint=why), {}, TopicsSeen(complaint=why), machines)
 

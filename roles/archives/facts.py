@@ -10,7 +10,7 @@ from cluster.files.layout import PROGRAMS
 
 
 class Unpacked(FactBase[set[str]]):
-    """The folders of archives that were unpacked to their end; each link as "it -> folder"."""
+    """The folders of completely unpacked archives, and each link as "link -> folder"."""
 
     default = set
 

@@ -37,8 +37,8 @@ def unpack(wanted: Mapping[Artifact, Path]) -> Iterator[str | FileUploadCommand]
 
 
 def commands(artifact: Artifact, upload: str, checksum: str) -> list[str]:
-    """The commands that unpack `upload`; an official archive's outer folder is left out, its
-    `lib` is found as `libs`.
+    """Return the commands that unpack `upload`. They strip an official archive's outer folder, and
+    link `libs` to its `lib`.
     """
     new = f"{artifact.path}.new"
     return [

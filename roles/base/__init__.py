@@ -16,11 +16,11 @@ from roles.sets.operations import activate, stage
 
 @deploy("Install the packages")
 def install() -> None:
-    """One operation for all machines: pyinfra would do two one after the other."""
+    """Install the packages in one operation for all machines: pyinfra would serialise two."""
     names = ["postgresql"] if "database" in host.groups else []
     if "node" in host.groups:
         names += [RELEASES[kind().release].java, "prometheus-node-exporter"]
-        names += ["dbus|dbus-broker"]  # by which the probe asks systemd
+        names += ["dbus|dbus-broker"]  # the probe asks systemd over D-Bus
     if "monitor" in host.groups:
         names += ["prometheus", "prometheus-alertmanager"]
     if host.name in cluster().managed:
@@ -31,7 +31,7 @@ def install() -> None:
 
 @deploy("Prepare the host")
 def configure() -> None:
-    """Everything that the other roles' files and processes need to find."""
+    """Set up what the other roles need: host names, users, kernel settings, the clock."""
     addresses = {name: machine.address for name, machine in cluster().machines.items()}
     hosts_file(name="Name every machine in /etc/hosts", addresses=addresses)
     if host.name not in cluster().managed:

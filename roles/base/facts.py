@@ -17,9 +17,9 @@ from cluster.releases import RELEASES
 
 @dataclass(frozen=True)
 class Kind:
-    """`release`: the codename of its Debian, one that Standfast knows; `processor`: as `uname -m`
-    has it; `sysctl`, `clock`: whether it can take settings of the kernel's and the clock's, which a
-    container often cannot; `disk`: the bytes of the file system for a broker's log.
+    """`release` is the codename of a Debian that Standfast knows. `processor` is `uname -m`.
+    `sysctl` and `clock` say whether the kernel's settings and the clock can be set, which a
+    container often forbids. `disk` is the size in bytes of the file system for a broker's log.
     """
 
     release: str
@@ -30,7 +30,7 @@ class Kind:
 
 
 class KindOf(FactBase[Kind]):
-    """All of it by one command: each round trip costs."""
+    """A host's Kind, asked by one command to save round trips."""
 
     def command(self) -> str:
         return (
@@ -52,12 +52,12 @@ class KindOf(FactBase[Kind]):
 
 
 def kind() -> Kind:
-    """Of the machine that pyinfra is at, asked once a deploy."""
+    """Return the Kind of the machine that pyinfra is at. It is asked once per deploy."""
     return roles.once(host, KindOf)
 
 
 class Packages(DebPackages):
-    """As pyinfra's own. It does not fail without dpkg: KindOf says what is wrong there."""
+    """pyinfra's DebPackages, but without failing if dpkg is missing: KindOf reports that."""
 
     def command(self) -> str:
         return f"if command -v dpkg >/dev/null; then {super().command()}; fi"

@@ -17,11 +17,11 @@ from roles.base.facts import HostsFile, Packages
 
 @operation()
 def packages(names: list[str]) -> Iterator[str]:
-    """Install what is missing of `names`, in one run; the package lists are only asked for anew
-    where it is.
+    """Install the missing packages of `names` in one run. The package lists are updated only if
+    something is missing.
 
-    Of a name like "systemd-timesyncd|chrony" any one will do; the first is installed where there
-    is none.
+    For a name like "systemd-timesyncd|chrony" any one package will do; if there is none, the first
+    is installed.
     """
     there = roles.once(host, Packages)
     choices = [name.split("|") for name in names]

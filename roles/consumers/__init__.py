@@ -14,7 +14,7 @@ from roles.sets.operations import activate
 def start() -> None:
     for name in cluster().collectors:
         if not cluster().in_parts(name):
-            # The collector itself would wait for ever, and a deploy say that all is well.
+            # A collector waits for its sink for ever, so the deploy would report success.
             wanted = roles.rendered()[name]
             try_sink(name=f"Try the sink of {name}", wanted=wanted, tool=roles.program())
     sets = [roles.rendered()[name] for name in cluster().consumers]

@@ -1,7 +1,7 @@
-"""The firewall: each machine lets in who is declared, and its operator always.
+"""The firewall: each machine admits the declared networks, and never locks out its operator.
 
-New rules hold for a minute, and the old ones then come back by themselves, unless by then the
-machines reach each other, and this controller gets in by a connection of its own.
+New rules hold for a minute. The old rules then come back by themselves, unless the machines have
+reached each other and this controller has got in over a new connection.
 """
 
 from __future__ import annotations

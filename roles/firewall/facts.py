@@ -1,4 +1,4 @@
-"""Whom a machine takes this controller for."""
+"""The address that a machine sees this controller come from."""
 
 from __future__ import annotations
 

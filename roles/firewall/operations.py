@@ -1,4 +1,4 @@
-"""Load a machine's rules so that they go again by themselves, unless they are kept in time."""
+"""Load a machine's new rules on trial: the old ones come back unless the new are kept in time."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from roles.sets.operations import bring_up
 SECONDS = 60  # until the old rules are back
 ANSWER = 20.0  # seconds for a connection, and for what is run over it
 TABLE = "table inet standfast"
-BEFORE = f"{RUN}/firewall/before.nft"  # the old rules; whoever moves the file away decides
+BEFORE = f"{RUN}/firewall/before.nft"  # the old rules; the timer and `keep` race to move it
 BACK = "standfast-firewall-back"  # the timer, and what it starts
 
 
 def is_kept(wanted: FileSet, seen: MachineSeen | None) -> bool:
-    """Whether these very rules were kept once, and hold."""
+    """Whether a deploy has already kept these very rules, and they are in force."""
     if seen is None or seen.firewall is None:
         return False
     return seen.set_of("firewall").good == wanted.fingerprint and seen.firewall.holds
@@ -44,8 +44,8 @@ def load(wanted: FileSet) -> Iterator[str]:
 
 
 def loading(rules: str) -> list[str]:
-    """The commands of it. Where a deploy was cut short, what was there before that one comes back,
-    not what it had loaded.
+    """Return the commands that load `rules` on trial. After an interrupted deploy, the timer
+    restores the rules from before that deploy, not those that it loaded.
     """
     old = f"echo '{TABLE}'; echo 'delete {TABLE}'; nft -st list {TABLE} 2>/dev/null || true"
     back = f"mv {BEFORE} {BEFORE}.back && nft -f {BEFORE}.back"
@@ -61,8 +61,8 @@ def loading(rules: str) -> list[str]:
 
 @operation()
 def reach(cluster: Cluster) -> Iterator[str]:
-    """Try the ports of all other machines, from this one: it may come from another address than the
-    inventory has.
+    """Try all other machines' ports from this machine, whose source address may differ from the
+    inventory's.
     """
     others = [node for name, node in cluster.present.items() if name != host.name]
     asked = [(node.address, port) for node in others for port in places(cluster, node)]
@@ -72,14 +72,14 @@ def reach(cluster: Cluster) -> Iterator[str]:
 
 @operation()
 def keep(wanted: FileSet) -> Iterator[FunctionCommand]:
-    """Keep the rules, and load them at each boot: by a new connection, since the open one would
-    outlive any rule.
+    """Keep the rules, and load them at each boot. This runs over a new connection, because the open
+    one would survive any rule.
     """
     yield FunctionCommand(_keep, (keeping(wanted, read(host)),), {})
 
 
 def keeping(wanted: FileSet, seen: MachineSeen | None) -> str:
-    """The command of it."""
+    """Return the command that keeps the rules. It fails if the old ones are back already."""
     late = f"standfast: that took longer than {SECONDS} s, and the old rules are back: deploy again"
     load = f"systemctl enable --quiet {FIREWALL} && systemctl reload-or-restart {FIREWALL}"
     return sh(
@@ -104,7 +104,7 @@ def _keep(state: State, host: Host, command: str) -> bool:
 @operation()
 def remove() -> Iterator[str]:
     """Take the rules away, now and for the next boot."""
-    # Stopped first: of a unit that was disabled systemd forgets how to stop it.
+    # Stop first: systemd forgets how to stop a unit once it is disabled.
     yield f"systemctl stop {FIREWALL} && systemctl disable --quiet {FIREWALL}"
     yield f"find /etc/systemd -lname '{SETS}/firewall/*' -delete"
     yield f"rm -rf {SETS}/firewall && systemctl daemon-reload"

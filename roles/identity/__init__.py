@@ -16,7 +16,7 @@ from roles.identity.operations import remove, renew
 
 @deploy("Identities")
 def configure() -> None:
-    """With `security` every program that connects to a server has one."""
+    """With `security`, give an identity to every program that connects to a server."""
     machine = cluster().managed[host.name]
     if cluster().security:
         renew(name="Make and renew the identities", wanted=of_machine(cluster(), machine))
@@ -24,14 +24,14 @@ def configure() -> None:
 
 @deploy("No identities")
 def forget() -> None:
-    """Without `security` none is kept: a program that finds one speaks TLS."""
+    """Without `security`, remove all identities: a program that finds one speaks TLS."""
     if not cluster().security:
         remove(name="Keep no identity: there is no TLS")
 
 
 def refusals(machines: Mapping[str, MachineSeen]) -> list[str]:
-    """Machines whose identities others signed than the inventory's authorities: with new ones they
-    could not talk to those that have old ones.
+    """Return a refusal for each machine whose certificates other authorities signed than the
+    inventory's. Machines with new certificates could not talk to those with old ones.
     """
     if not cluster().security:
         return []

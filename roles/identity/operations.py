@@ -18,7 +18,7 @@ from roles.sets.facts import read
 
 @operation()
 def renew(wanted: Sequence[Identity]) -> Iterator[FunctionCommand]:
-    """Make those that are missing, say something else than they should, or end soon."""
+    """Make the identities that are missing, wrong, or expire soon."""
 
     seen, signs = read(host), authority.of(cluster())
     there = seen.identities if seen else {}
@@ -30,8 +30,8 @@ def renew(wanted: Sequence[Identity]) -> Iterator[FunctionCommand]:
 
 
 def _make(state: State, host: Host, wanted: Sequence[Identity]) -> bool:
-    """The machine makes the keys, this controller signs. False where that fails, which it says;
-    pyinfra calls it with the first two.
+    """Have the machine make the keys, and sign them here. On failure, log it and return False.
+    pyinfra passes `state` and `host`.
     """
 
     def run(command: str) -> str:
@@ -50,7 +50,7 @@ def _make(state: State, host: Host, wanted: Sequence[Identity]) -> bool:
 
 @operation()
 def remove() -> Iterator[str]:
-    """Take away what a cluster with TLS left."""
+    """Remove the identities that are left from a time with TLS."""
     seen = read(host)
     if not seen or not seen.identities:
         host.noop("there is none")

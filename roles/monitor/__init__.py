@@ -20,7 +20,7 @@ MAIN = "systemctl show --value -p MainPID"
 
 
 def refuse() -> None:
-    """Stop before anything is changed where another program has one of its ports."""
+    """Stop before anything is changed if another program holds one of the monitor's ports."""
     if seen := read(host):
         ours = {process.pid for process in seen.processes.values()}
         for x in seen.listeners:
@@ -33,7 +33,7 @@ def refuse() -> None:
 
 @deploy("Start the monitor")
 def start() -> None:
-    """For every machine: pyinfra keeps an order only by the operations that machines share."""
+    """Start the monitor. Runs on every machine: pyinfra orders only by shared operations."""
     server.shell(name="The cluster comes first", commands=[])
     if "monitor" not in host.groups:
         return

@@ -18,7 +18,7 @@ from roles.postgresql.operations import serve
 
 @deploy("PostgreSQL")
 def configure() -> None:
-    from psycopg.sql import SQL, Identifier  # a tenth of a second, which most deploys can spare
+    from psycopg.sql import SQL, Identifier  # late: the import takes a tenth of a second
 
     address = roles.machine().address
     sinks = [

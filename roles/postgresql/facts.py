@@ -12,8 +12,8 @@ BORDER = "# and then:"
 
 @dataclass(frozen=True)
 class Served:
-    """`settings`, `access`: the lines of our file of settings, and of who may log in; `so`: whether
-    it listens, and started after its files last changed.
+    """`settings` and `access` are the lines of our settings file and of pg_hba.conf. `so` says
+    whether the server listens, and started after its files last changed.
     """
 
     settings: list[str]
@@ -22,7 +22,7 @@ class Served:
 
 
 class Serving(FactBase[Served]):
-    """Of the PostgreSQL whose files lie in `folder`, and that should listen on `address`."""
+    """The state of the PostgreSQL whose files are in `folder`, and that should use `address`."""
 
     def command(self, folder: str, settings: str, address: str) -> str:
         return (

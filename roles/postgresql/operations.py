@@ -19,9 +19,9 @@ SETTINGS = "conf.d/standfast.conf"
 def serve(
     version: str, address: str, settings: str, access: Sequence[str]
 ) -> Iterator[str | FileUploadCommand]:
-    """Let PostgreSQL listen on `address` with the text of `settings`, and the lines of `access` in
-    its list of who may log in. It is restarted where it does not run so: decided by what is seen,
-    not by what was changed.
+    """Make PostgreSQL listen on `address`, with the text of `settings` and with the lines of
+    `access` in pg_hba.conf. It is restarted if it does not run that way: what is seen on the host
+    decides, not what this run changed.
     """
     folder, unit = f"/etc/postgresql/{version}/main", f"postgresql@{version}-main"
     found = host.get_fact(Serving, folder=folder, settings=SETTINGS, address=address)

@@ -18,9 +18,9 @@ from connect import cluster
 
 
 class Look(FactBase[MachineSeen | None]):
-    """What asking/look.py sees on a host, as a plan and the verification see it: one command for
-    all of it, since each round trip costs. None where there is no Python yet: nothing of ours is
-    there.
+    """A host as asking/look.py sees it, as for a plan and the verification. One command asks for
+    everything, to save round trips. The fact is None if the host has no Python yet, and so nothing
+    of Standfast.
     """
 
     def command(self, of: str) -> str:

@@ -24,8 +24,8 @@ RELOAD = "systemctl daemon-reload"
 
 @operation()
 def stage(sets: list[FileSet]) -> Commands:
-    """Bring every set of `sets` whose files are not whole on the host, in one archive, and point
-    `staged` to it.
+    """Send the host every set that it lacks or has damaged, in one archive, and point `staged` to
+    each.
 
     What runs is not touched: `current` stays.
     """
@@ -34,15 +34,15 @@ def stage(sets: list[FileSet]) -> Commands:
     if not missing:
         host.noop("every set is staged")
         return
-    # Over standard input: an uploaded file, with passwords inside, would be for all to read.
+    # Use standard input: everybody could read an uploaded file, and the passwords in it.
     yield StringCommand(
         " && ".join(unpack(missing)), _stdin=base64.b64encode(archive(missing)).decode()
     )
 
 
 def unpack(sets: list[FileSet]) -> list[str]:
-    """The commands that put the sets of an archive, which they read as base64, in their places,
-    each by a rename, so that none is ever half there.
+    """Return the commands that read a base64 archive of sets from stdin, and put each set in its
+    place by a rename, so that none is ever half there.
     """
     commands = [
         f"rm -rf {SETS}/.new",
@@ -56,8 +56,8 @@ def unpack(sets: list[FileSet]) -> list[str]:
         ]
         commands += [
             f"mkdir -p {SETS}/{s.service}",
-            # One that lies there already may be what a process runs on: it is gone for no longer
-            # than two renames.
+            # A process may run on the set that is there already: it is gone only between two
+            # renames.
             f"rm -rf {s.path}.old",
             f"if [ -e {s.path} ]; then mv {s.path} {s.path}.old; fi",
             f"mv {SETS}/.new/{s.service}/{s.fingerprint} {s.path}",
@@ -89,8 +89,8 @@ def activate(
     then: str | None = None,
     rolled: bool = True,
 ) -> Commands:
-    """Bring services up, all at once: on its staged set the first time, on the set it had where one
-    merely stopped. `bring_up` says how; `waits` are by service.
+    """Bring services up, all at once. A new service starts on its staged set, and a stopped one on
+    the set that it had. `bring_up` has the details; `waits` is by service.
     """
     each = [bring_up(s, read(host), (waits or {}).get(s.service), then, rolled) for s in sets]
     if any(each):
@@ -100,9 +100,9 @@ def activate(
 
 
 def together(each: Sequence[list[str]]) -> str:
-    """The commands for several services as one. systemd reads its units once.
+    """Join several services' commands into one, in which systemd reloads its units once.
 
-    Then each is started and waited for by itself; it fails where one of them does.
+    The services then start and are awaited in parallel. The command fails if any of them does.
     """
 
     def line(commands: Sequence[str]) -> str:
@@ -146,7 +146,7 @@ def bring_up(
     if not first and not missing and up:
         return []
     commands = []
-    if seen is None and wanted.unit:  # without Python nobody could look before (plan.occupied)
+    if seen is None and wanted.unit:  # without Python, plan.occupied could not check this
         taken = shlex.quote(f"standfast: {wanted.unit} is there, and somebody else's: remove it")
         there = f"systemctl cat {wanted.unit} >/dev/null 2>&1"
         commands.append(f"if {there}; then echo {taken} >&2; exit 1; fi")

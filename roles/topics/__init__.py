@@ -18,5 +18,5 @@ def start() -> None:
     wanted = roles.rendered()["topics"]
     if host.name == inventory.get_group("kafka")[0].name:
         apply(name="Create and alter the topics", tool=roles.program(), wanted=wanted)
-    # Last: until then a deploy that was interrupted sets the passwords again.
+    # This comes last, so that the rerun of an interrupted deploy sets the passwords again.
     activate(name="Put the topics' list in place", sets=[wanted])

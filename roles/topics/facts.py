@@ -10,8 +10,8 @@ from cluster.files.layout import STANDFAST
 
 
 class TopicDifferences(FactBase[str | None]):
-    """What `standfast topics --check` prints of a list of topics (topics.toml's text): one JSON
-    list; None where it could not ask (a cluster not begun).
+    """The JSON list that `standfast topics --check` prints for the text of a topics.toml. The fact
+    is None if the cluster could not be asked, as before its first start.
     """
 
     def command(self, tool: str) -> str:

@@ -18,11 +18,11 @@ WAIT = f"wait {PROBE} zookeeper --deadline 90"
 
 @deploy("ZooKeeper's data")
 def configure() -> None:
-    """A voter's number; and, where not one of all voters holds data, the word that lets them
+    """Write the voter's number. If no voter holds data, also write the file that lets this one
     begin empty.
     """
     seen = {h.name: roles.once(h, Voter) for h in inventory.get_group("node")}
-    # One that is down for days may hold what all others lack.
+    # A voter that is down for days may hold the data that all others lack.
     voters = {name: seen.pop(name, VoterState(has_data=True)) for name in cluster().voters}
     try:
         first = may_bootstrap(voters, others=seen)

@@ -20,9 +20,9 @@ from cluster.files.layout import (
 
 @dataclass(frozen=True)
 class VoterState:
-    """`has_data`: a snapshot, a log or an epoch; `may_begin`: it was told that it may begin
-    empty; `has_kafka`: a broker's data lie beside it; `copy`: where data of its were put aside
-    last, "" for nowhere.
+    """A voter's disk. `has_data`: it has a snapshot, a log or an epoch. `may_begin`: it was told
+    that it may begin empty. `has_kafka`: a broker's data are on the machine. `copy`: where its data
+    were last put aside, or "".
     """
 
     number: int | None = None
@@ -33,7 +33,7 @@ class VoterState:
 
 
 class Voter(FactBase[VoterState]):
-    """A voter's number, whether it holds data, and what else could say what they were."""
+    """A voter's number, whether it holds data, and what other data the machine has."""
 
     default = VoterState
 
@@ -61,12 +61,12 @@ class Voter(FactBase[VoterState]):
 def may_bootstrap(
     voters: Mapping[str, VoterState], others: Mapping[str, VoterState] | None = None
 ) -> bool:
-    """Whether the ensemble may begin empty: only where not one voter, all of them asked, holds
-    data, and no host holds Kafka's, with a voter or without (`others`).
+    """Whether the ensemble may begin empty. It may only if all voters were asked and none holds
+    data, and no host, with a voter or without (`others`), holds Kafka's data.
 
-    Raises ValueError with a sentence where a majority is empty beside a voter that is not: the
-    empty ones could elect an empty tree, and the others would throw theirs away. And where all are
-    empty beside Kafka's data: an empty tree knows none of its topics.
+    Raises ValueError if a majority is empty and some voter is not: the empty voters could elect an
+    empty tree, and the others would discard theirs. Also raises it if all voters are empty while
+    Kafka has data: an empty tree knows none of the topics.
     """
     empty = [name for name, voter in voters.items() if not voter.has_data]
     brokers = [name for name, one in {**voters, **(others or {})}.items() if one.has_kafka]

@@ -16,8 +16,8 @@ FOLDERS = f"install -d -o zookeeper -g zookeeper -m 750 {ZOOKEEPER} {SNAPSHOTS} 
 
 @operation()
 def myid(number: int) -> Iterator[str]:
-    """Write the voter's number. One that holds another number is refused: a voter keeps its
-    number.
+    """Write the voter's number. Fail if the host holds another number, because a voter keeps its
+    number for good.
     """
     found = roles.once(host, Voter)
     if found.number == number:
