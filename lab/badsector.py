@@ -43,8 +43,8 @@ GONE = f"umount --lazy {PLACE} 2>/dev/null"  # run on the host
 
 
 def make(lab: Lab, host: str, path: str, at: int) -> None:
-    """Let the host's file `path` be unreadable from the block of byte `at` on. GONE takes the disk
-    away. Whoever has the file open goes on with the good one. Raises LabError.
+    """Make the host's file `path` unreadable from the block of byte `at` on. GONE takes the disk
+    away. A process that has the file open keeps the good copy. Raises LabError.
     """
     pid = hosts.init(lab.plan, host)
     if pid is None:
@@ -55,7 +55,7 @@ def make(lab: Lab, host: str, path: str, at: int) -> None:
         of = str(pid), path, str(at // BLOCK), image.name
         for command in (
             ("mkfs.ext4", "-q", "-F", "-b", str(BLOCK), "-O", "^has_journal", image.name),
-            # Mounts of its own, that are gone with it.
+            # In its own mount namespace: the mounts end with the script.
             ("unshare", "--mount", "--propagation", "private", "sh", "-c", MAKE, *of),
         ):
             done = subprocess.run(command, capture_output=True, text=True, check=False)

@@ -1,7 +1,7 @@
 """A host as a company's security rules leave it, so that every deploy onto the lab meets one.
 
-What it makes has the umask 027, nothing runs in /tmp, log-in shells greet, and the hosts file has
-full names and aliases. sshd listens at an address and a port of its own (`Machine.door`).
+Its umask is 027, nothing runs in /tmp, log-in shells greet, and the hosts file has full names and
+aliases. sshd listens at an address and a port of its own (`Machine.door`).
 """
 
 from pathlib import Path

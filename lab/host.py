@@ -17,12 +17,12 @@ from lab.shell import LabError, run, wait_until
 
 FS_IOC_SHUTDOWN = 0x8004587D
 WITHOUT_FLUSHING = 2
-# Seconds that the kernel may take a killed host apart: a busy machine was seen to write back what
-# its disk still had to have for 80.
+# Seconds that the kernel may take to tear down a killed host: a busy machine was seen to write back
+# the disk's dirty pages for 80.
 GONE = 240.0
 POWER_OFF = signal.SIGRTMIN + 4  # systemd's signal for an orderly power-off
-# Begins what outlives it inside a host's control group, "$0": whoever asks for the host's processes
-# next finds some, or it died.
+# Starts a detached command in the host's control group, "$0". It joins the group first: from then
+# on, an empty group means that the host died.
 JOIN = 'echo $$ > "$0/cgroup.procs" && exec setsid --fork "$@"'
 # Runs as root before the host exists.
 BOOT = """
@@ -229,7 +229,7 @@ def wait_until_gone(plan: Plan, host: str, seconds: float = GONE) -> None:
 
 def remove_group(folder: Path) -> None:
     """Remove a control group with all below it, once its last process is gone; nothing happens
-    where there is none. systemd-nspawn makes the same groups in version 1: they go as well.
+    where there is none. systemd-nspawn makes the same groups in version 1: these are removed too.
     """
     root = cgroup_root()
     assert root is not None, "a group that has a path has a root"

@@ -26,7 +26,7 @@ MASKED = (
     "e2scrub_reap.service", "fstrim.timer", "systemd-networkd.service", "systemd-networkd.socket",
     "systemd-resolved.service", "console-getty.service", "getty@.service",
 )  # fmt: skip
-RECIPE = 2  # raise it when what this file makes of the same packages changes
+RECIPE = 2  # raise it when this file makes a different image of the same packages
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 SETTINGS_OF_NO_USE = ("IndexTargets", "Changelogs", "CompressionTypes", "Languages", "cdrom",
                       "GzipIndexes")  # fmt: skip
@@ -35,9 +35,9 @@ SETTINGS_OF_NO_USE = ("IndexTargets", "Changelogs", "CompressionTypes", "Languag
 def sources(texts: list[str], codename: str, suite: str) -> list[str]:
     """Return one-line apt sources for `suite`, taken from this machine's own.
 
-    `texts` are the contents of its apt source files, of either format; `codename` is its own
-    suite. Only Debian's sources are taken (its suites, its component main, its key), so that a
-    local mirror is used and a third party's repository is not. None: what mmdebstrap knows.
+    `texts` are the contents of its apt source files, of either format; `codename` is its own suite.
+    Only Debian's sources are taken (its suites, its component main, its key), so that a local
+    mirror is used and a third party's repository is not. [] means mmdebstrap's defaults.
     """
     own = {codename, f"{codename}-updates", f"{codename}-security"}
     lines: list[str] = []
@@ -85,7 +85,7 @@ def _entries(text: str) -> Iterator[Entry]:
 
 
 def apt_settings(dump: str) -> str:
-    """Return how this machine fetches (proxies, checks, certificates) of `apt-config dump`."""
+    """Return the lines of `apt-config dump` on how to fetch: proxies, checks, certificates."""
     kept = []
     for line in dump.splitlines():
         match = re.match(r'Acquire::([^: ]+)\S* "(.*)";$', line)
@@ -123,7 +123,7 @@ def _this_machine() -> tuple[list[str], str]:
 
 @contextmanager
 def alone(path: Path, place: str, say: Callable[[str], None], *, wait: bool) -> Iterator[int]:
-    """Hold the lock of a folder; where another holds it, wait or raise LabError."""
+    """Hold a folder's lock, and yield its descriptor. If it is taken: `wait`, or LabError."""
     umask = os.umask(0o022)  # the hosts' own users read what is made meanwhile
     path.mkdir(parents=True, exist_ok=True)
     fd = os.open(path, os.O_RDONLY)
@@ -207,7 +207,7 @@ def _bootstrap(
 
 def _configure(root: Path, lines: list[str], settings: str, resolv: str) -> None:
     (root / "etc/apt/apt.conf.d/50lab").write_text(settings)
-    # The image alone is made in haste: a host's packages survive a power cut.
+    # Only the image is built with unsafe I/O: a host's packages must survive a power cut.
     for options in (root / "etc/dpkg/dpkg.cfg.d").iterdir():
         lines_left = [of for of in options.read_text().splitlines() if of != "force-unsafe-io"]
         options.write_text("\n".join([*lines_left, ""]))
@@ -232,7 +232,7 @@ def _configure(root: Path, lines: list[str], settings: str, resolv: str) -> None
     journal.mkdir(parents=True, exist_ok=True)
     (journal / "lab.conf").write_text("[Journal]\nStorage=persistent\nSystemMaxUse=100M\n")
     (root / "var/log/journal").mkdir(parents=True, exist_ok=True)
-    # Two cores serve all hosts: compiling for a peak that no test asks for would take one of them.
+    # Two cores serve all hosts: the JVM's optimising compiler would take one, and no test needs it.
     manager = root / "etc/systemd/system.conf.d"
     manager.mkdir(parents=True, exist_ok=True)
     java = "JDK_JAVA_OPTIONS=-XX:TieredStopAtLevel=1"

@@ -96,7 +96,7 @@ class Lab:
             hosts.sweep(self.plan)
 
     def save(self, name: str) -> None:
-        """Keep the lab as it is now. Its hosts die at once, and are booted again."""
+        """Save the lab as it is now, under `name`. Its hosts are killed, and booted again."""
         kept, names = saved.folder(self.plan, name), [one.name for one in self.plan.machines]
         with self._alone():
             self.kill(*names)
@@ -104,7 +104,7 @@ class Lab:
         self.up()
 
     def restore(self, name: str) -> None:
-        """Put a lab that was saved in the place of what there is, and boot it."""
+        """Replace the lab with the one saved under `name`, and boot it."""
         kept = saved.find(self.plan, name)
         self._own_folder()
         self.down()
@@ -113,7 +113,7 @@ class Lab:
         self.up()
 
     def status(self) -> list[HostStatus]:
-        """What each host of the inventory is like, in its order."""
+        """Return each host's status, in the inventory's order."""
         require.linux_and_root()
         return [status.of(self.plan, machine) for machine in self.plan.machines]
 
@@ -127,11 +127,11 @@ class Lab:
         self._ensure_running(name, self._recorded_base())
 
     def check(self) -> None:
-        """LabError naming what this machine lacks for a lab."""
+        """Raise LabError if this machine lacks something that a lab needs."""
         require.everything(self.plan)
 
     def power_off(self, name: str) -> None:
-        """Switch a host off in order, and wait until it is off."""
+        """Shut a host down cleanly, and wait until it is off."""
         self._running(name)
         if hosts.is_frozen(self.plan, name):
             raise LabError(f"lab {self.plan.name}: {name}", "is frozen: thaw it first")
@@ -140,7 +140,7 @@ class Lab:
         ssh.hang_up(self.plan, name)
 
     def reboot(self, name: str) -> None:
-        """Switch a host off in order and on again."""
+        """Shut a host down cleanly, and boot it again."""
         self.power_off(name)
         self.boot(name)
 
@@ -160,7 +160,7 @@ class Lab:
 
     def replace(self, name: str) -> None:
         """Put a new, bare machine in a host's place: another disk, another host key. known_hosts
-        keeps the old one's, as a controller's does. Its address is what the inventory says now.
+        keeps the old key, as a real operator's does. The address is what the inventory says now.
         """
         self.plan.machine(name)
         require.linux_and_root()
@@ -173,7 +173,7 @@ class Lab:
             before = known.read_text()
             ssh.forget(self.plan, name)
             ssh.prepare(self.plan)
-            uplink.build(self.plan)  # it knows the hosts by their addresses
+            uplink.build(self.plan)  # its rules name the hosts' addresses
         try:
             self.boot(name)
         finally:
@@ -271,7 +271,7 @@ class Lab:
                 packages.keep(suite, [Path(f"/proc/{pid}/root") for pid in inits if pid])
 
     def _look_for_packages(self, base: Path) -> None:
-        """Say so where a deploy would fail for want of packages."""
+        """Warn if the hosts cannot reach the package mirror: a deploy would fail."""
         mirror, port = image.mirror_of(base)
         probe = f"timeout 5 bash -c ': < /dev/tcp/{mirror}/{port}'"
         command = self.ssh_command(self.plan.machines[0].name, probe)
@@ -336,7 +336,7 @@ class Lab:
             raise LabError(f"lab {self.plan.name}", "is not up: bring it up first")
 
     def _unplug(self, names: Sequence[str]) -> None:
-        """Pull the cables of these hosts: of all, or of none where one of them does not run."""
+        """Pull these hosts' cables. Raises LabError, with none pulled, if one does not run."""
         for name in names:
             self._running(name)
         for name in names:

@@ -20,7 +20,7 @@ def limit(lab: Lab, host: str, room: int) -> None:
     """Let a host's processes have `room` bytes more, all together. Undone by `unlimited`."""
     group = folder(lab, host)
     group.mkdir(exist_ok=True)
-    for _ in range(3):  # who forks meanwhile is caught the next time
+    for _ in range(3):  # the next round catches what was forked meanwhile
         for pid in hosts.processes(hosts.group(lab.plan, host)):
             with suppress(OSError):  # it ended meanwhile
                 (group / "cgroup.procs").write_text(str(pid))

@@ -53,7 +53,7 @@ def inside(namespace: str) -> Iterator[None]:
 
 
 def command_in(namespace: str, *command: str) -> list[str]:
-    """`ip netns exec` would copy the mount table and pin every disk: this only changes the net."""
+    """Return argv to run `command` there. Not `ip netns exec`: it would pin each mounted disk."""
     return ["nsenter", f"--net={NAMESPACES / namespace}", "--", *command]
 
 
@@ -91,7 +91,7 @@ def answers(namespace: str, address: str, port: int) -> bool:
 
 
 def ip(namespace: str, *lines: str, check: bool = True) -> str:
-    """Run lines of the program `ip` in a network namespace."""
+    """Run lines of the program `ip` in a network namespace, and return the output."""
     command = command_in(namespace, "ip", "-batch", "-")
     return run(*command, place=namespace, stdin="\n".join(lines) + "\n", check=check)
 
@@ -112,7 +112,7 @@ def build(plan: Plan) -> None:
 
 
 def _add(namespace: str) -> None:
-    (NAMESPACES / namespace).unlink(missing_ok=True)  # the empty file of one that died half made
+    (NAMESPACES / namespace).unlink(missing_ok=True)  # left over by an interrupted `netns add`
     run("ip", "netns", "add", namespace, place=namespace)
 
 
@@ -141,7 +141,7 @@ def plug_in(plan: Plan, machine: Machine, mtu: int) -> None:
         own,
         "link set lo up",
         f"address add {machine.address}/24 dev eth0",
-        f"address replace {machine.door[0]}/24 dev eth0",  # another one where it is hardened
+        f"address replace {machine.door[0]}/24 dev eth0",  # a second address on a hardened host
         "link set eth0 up",
         f"route add default via {plan.controller} mtu {mtu}",
     )

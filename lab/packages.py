@@ -89,7 +89,7 @@ def installed(base: Path, say: Callable[[str], None]) -> Path:
 
 
 def layers(plan: Plan, host: str, base: Path) -> str:
-    """What lies below a host's disk, the highest first, as an overlay's `lowerdir` has it."""
+    """Return the layers below a host's disk as an overlay's `lowerdir`, the highest first."""
     own = [plan.layer_of(host).readlink()] if plan.layer_of(host).is_symlink() else []
     if own and not own[0].exists():
         raise LabError(str(own[0]), f"{host}'s layer is gone: take the lab down and up again")

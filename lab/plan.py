@@ -51,7 +51,7 @@ class Plan:
 
     @property
     def title(self) -> str:
-        """The name of all that the lab has once: namespace, control group, nftables table."""
+        """The name of the lab's own namespace, control group and nftables table."""
         return f"{self.name}-lab"
 
     @property
@@ -87,7 +87,7 @@ class Plan:
         return self.folder / "disks" / f"{host}.img"
 
     def layer_of(self, host: str) -> Path:
-        """A link to what a host that did not begin bare has above the base image."""
+        """Return the link to the Java and Python layer of a host that did not begin bare."""
         return self.disk_of(host).with_suffix(".layer")
 
     def console_of(self, host: str) -> Path:

@@ -31,7 +31,7 @@ HOST_BYTES = 10**9  # what a host writes once it is deployed to; its disk is spa
 
 
 def linux_and_root() -> None:
-    """LabError unless this is Linux and the caller is root."""
+    """Raise LabError unless this is Linux and the caller is root."""
     if sys.platform != "linux":
         raise LabError(
             "lab",
@@ -43,7 +43,7 @@ def linux_and_root() -> None:
 
 
 def everything(plan: Plan) -> None:
-    """LabError naming the first thing that a lab needs and this machine lacks."""
+    """Raise LabError for the first thing that a lab needs and this machine lacks."""
     linux_and_root()
     programs()
     kernel()

@@ -17,14 +17,14 @@ KEPT = ("disks", "packages", "base", "hostkeys", "id_ed25519", "id_ed25519.pub",
 
 
 def folder(plan: Plan, name: str) -> Path:
-    """Where a lab is kept under a name. Raises LabError where that is no name."""
+    """Return the folder of the lab saved under `name`. Raises Usage for an invalid name."""
     if not re.fullmatch(r"[a-z0-9][a-z0-9-]*", name):
         raise Usage(name, "must be a name of lower-case letters, digits and hyphens")
     return plan.folder / SAVED / name
 
 
 def find(plan: Plan, name: str) -> Path:
-    """As folder; LabError where nothing is kept there."""
+    """As `folder`, and raises Usage if no lab is saved there."""
     kept = folder(plan, name)
     if not kept.is_dir():
         there = ", ".join(sorted(path.name for path in kept.parent.glob("[!.]*"))) or "none"
@@ -45,7 +45,7 @@ def keep(plan: Plan, kept: Path) -> None:
 
 
 def copy(source: Path, target: Path) -> None:
-    """Put the lab that one folder holds in the place of another's."""
+    """Copy a lab's files (KEPT) from the folder `source` over those in `target`."""
     names = [name for name in KEPT if (source / name).exists()]
     run("rm", "-rf", *(target / name for name in names), place=str(target), seconds=600)
     paths = (source / name for name in names)

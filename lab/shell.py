@@ -24,7 +24,7 @@ class Usage(LabError):
 
 
 class Late(LabError):
-    """Something goes on, and may still end well: it was not waited for any longer."""
+    """A wait timed out. What was waited for goes on, and may still end well."""
 
 
 def run(

@@ -24,7 +24,7 @@ class HostStatus:
 
 
 def of(plan: Plan, machine: Machine) -> HostStatus:
-    """Look at one host."""
+    """Return one host's status."""
     name, since, used, size = machine.name, None, None, None
     pid = hosts.init(plan, name)
     state = "running" if pid else "half dead" if hosts.runs(plan, name) else "off"

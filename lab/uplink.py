@@ -34,7 +34,7 @@ table ip {lab} {{
   }}
 }}
 """
-# On this machine: nothing comes in but answers, and nothing of its own is reached but a resolver.
+# On this machine: only answers go into the lab, and the lab reaches only the resolver here.
 OUTSIDE = """
 table ip {lab}
 delete table ip {lab}
@@ -102,7 +102,7 @@ def _forwarding(link: str) -> Path:
 
 
 def _allow_forwarding(plan: Plan) -> None:
-    """Let answers in through this machine's own links; note which of them did not do so before."""
+    """Turn forwarding on for this machine's default links; note where it must be undone."""
     notes = plan.state / "forwarding"
     notes.mkdir(parents=True, exist_ok=True)
     for link in _ways_out():
@@ -113,7 +113,7 @@ def _allow_forwarding(plan: Plan) -> None:
 
 
 def _restore_forwarding(plan: Plan) -> None:
-    """Undo it, unless another lab still needs it."""
+    """Turn forwarding off again on the noted links, unless another lab still needs it."""
     for note in (plan.state / "forwarding").glob("*"):
         note.unlink()
         others = Path("/run").glob(f"*-lab/forwarding/{note.name}")
@@ -164,7 +164,8 @@ def _other_firewalls() -> list[tuple[str, list[tuple[str, int]]]]:
 def _open_other_firewalls(plan: Plan) -> None:
     """Let packages through firewalls that drop what they do not know, such as Docker's.
 
-    One drop anywhere is final, so our own table cannot do it. The rules bear the lab's name.
+    One drop anywhere is final, so an accept in our own table is not enough. The rules bear the
+    lab's name.
     """
     for chain, _ in _other_firewalls():
         for match in (
