@@ -94,13 +94,15 @@ class Machines(Roll):
         self.needs: dict[str, Needs] = {}
 
     def look(self) -> Snapshot:
-        """Take a snapshot, and ask the machines' needs. A silent machine is not due."""
+        """Take a snapshot, and ask what the machines need. One that does not say is unasked."""
         seen = super().look()
         found = look(
             self.cluster, [name for name in self.names if name in seen.machines], self.packages
         )
         self.needs = {name: of for name, of in found.items() if isinstance(of, Needs)}
-        return seen
+        silent = {name: str(of) for name, of in found.items() if name not in self.needs}
+        self.last = replace(seen, unasked={**seen.unasked, **silent})
+        return self.last
 
     def missing(self, seen: Snapshot) -> Iterable[tuple[str, str]]:
         """Require no deploy: a machine comes back with the sets that it runs now."""

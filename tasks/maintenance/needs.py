@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 RUN = Path("/run/standfast")  # what each service started with: each start writes it anew
+UPGRADES, WHOLE = "apt-get --simulate --with-new-pkgs upgrade", "standfast-whole"
 
 
 def said(*command: str) -> str:
@@ -69,7 +70,9 @@ def process(unit: str) -> list[str]:
 
 def look(units: list[str], packages: bool = True) -> dict[str, Any]:
     """Return the machine's needs; with `packages` also apt's upgrades, which takes seconds."""
-    upgrades = said("apt-get", "--simulate", "--with-new-pkgs", "upgrade") if packages else ""
+    upgrades = said("sh", "-c", f"{UPGRADES} && echo {WHOLE}") if packages else WHOLE
+    if not upgrades.endswith(WHOLE):
+        sys.exit(f"apt does not say what is new; try there: {UPGRADES}")
     release, version = os.uname().release, os.uname().version
     image = said("dpkg-query", "-W", "-f", "${Version}", f"linux-image-{release}")
     kernels = said("sh", "-c", "linux-version list | linux-version sort").split()

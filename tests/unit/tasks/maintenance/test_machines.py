@@ -17,9 +17,11 @@ from cluster.maintenance import commands
 from cluster.maintenance.needs import needs as read
 from cluster.model import Cluster
 from cluster.roll.due import MACHINE, Due
+from tasks.lock import Lock
 from tasks.maintenance import machines, needs
 from tasks.maintenance.machines import Taker
 from tasks.roll.journal import Journal
+from tasks.roll.roll import Roll
 from tasks.roll.screen import View
 from tasks.roll.step import Stepper, Stopped, Unwell
 from tests.unit import snapshots_base as captured
@@ -157,3 +159,22 @@ def test_what_a_machine_prints_can_be_read() -> None:
         capture_output=True, text=True, check=True, env={"PATH": os.environ["PATH"]},
     )  # fmt: skip
     assert read(json.loads(done.stdout)).boot
+
+
+def test_an_apt_that_fails_is_not_taken_for_one_without_upgrades(tmp_path: Path) -> None:
+    (apt := tmp_path / "apt-get").write_text("#!/bin/sh\nexit 100\n")
+    apt.chmod(0o755)
+    done = subprocess.run(
+        [sys.executable, needs.__file__, "--packages"],
+        capture_output=True, text=True, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"},
+    )  # fmt: skip
+    assert (done.returncode, "apt does not say what is new" in done.stderr) == (1, True)
+
+
+def test_a_machine_that_does_not_say_what_it_needs_is_not_called_done(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(Roll, "look", lambda _: captured.seen("healthy"))
+    monkeypatch.setattr(machines, "look", lambda *_: {"kafka1": OSError("no answer")})
+    assert machines.Reboots(LAB, {}, "kafka1", 60, Lock(LAB, (), "a test")).run(yes=True) == 1
+    assert "what is due on kafka1 is not known" in capsys.readouterr().out
