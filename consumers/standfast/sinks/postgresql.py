@@ -172,13 +172,18 @@ class PostgresSink(Sink):
 
     def rows(self, query: str, parameters: Sequence[Any] = ()) -> Iterator[Row]:
         """See Sink."""
+        import psycopg
+
         self.open()
         if self.new:
             return
         assert self._connection is not None
-        with self._connection.cursor("rows") as cursor:
-            cursor.itersize = 10_000
-            yield from cursor.execute(_numbered(query), parameters)
+        try:
+            with self._connection.cursor("rows") as cursor:
+                cursor.itersize = 10_000
+                yield from cursor.execute(_numbered(query), parameters)
+        except psycopg.Error as error:
+            raise Unavailable(f"{self.name}: {_line(error)}") from error
 
     def _begin(self) -> None:
         self._execute("BEGIN", ())

@@ -94,7 +94,10 @@ class SqliteSink(Sink):
         self.open()
         if not self.new:
             assert self._connection is not None
-            yield from self._connection.execute(query, parameters)
+            try:
+                yield from self._connection.execute(query, parameters)
+            except sqlite3.Error as error:
+                raise Unavailable(f"{self._path}: {error}") from error
 
     def _begin(self) -> None:
         self._execute("BEGIN IMMEDIATE", ())

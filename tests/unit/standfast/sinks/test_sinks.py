@@ -275,3 +275,8 @@ def test_a_kill_at_any_instant_leaves_whole_batches_and_all_that_was_promised(
         reader.close()
         assert len(held) >= max(promised, default=50)
         assert len(held) % 50 == 0 and held == list(range(len(held)))
+
+
+def test_a_sink_that_fails_under_a_reader_is_unavailable(sink: SqliteSink) -> None:
+    with pytest.raises(Unavailable, match="no such table"):
+        list(sink.rows("SELECT * FROM gone"))
