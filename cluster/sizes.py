@@ -33,7 +33,7 @@ def parse_heap(value: object) -> int:
 def show_size(size: float) -> str:
     """A size for a person: 3 digits and a decimal unit, "2 GB", "375 MB"."""
     for unit in ("B", "KB", "MB", "GB", "TB"):
-        if size < 1000:
+        if size < 999.5:  # above it, three digits are 1e+03
             return f"{size:.3g} {unit}"
         size /= 1000
     return f"{size:.3g} PB"

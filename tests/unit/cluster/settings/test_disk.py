@@ -52,6 +52,7 @@ def test_heaps_are_powers_of_two() -> None:
 
 
 def test_sizes_are_shown_short() -> None:
+    assert show_size(999.7e6) == "1 GB"
     assert [show_size(size) for size in (999, 375e6, 2e9, 18.75e9, 3e15)] == [
         "999 B", "375 MB", "2 GB", "18.8 GB", "3 PB",
     ]  # fmt: skip
