@@ -60,9 +60,10 @@ demo: setup build/lab/postgresql.password ## bring the lab up, deploy, stream, b
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
 
 # Six hosts would install the same Java for a minute: the hardened one and the database's do it for all.
+# The servers' tests wait a lot, and take longest: lint and unit tests fill their gaps.
 test: setup ## everything: lint, unit tests, and the real thing on a new lab
 	@$(VENV)python -m lab down
-	@$(MAKE) --no-print-directory -j --output-sync lint unit servers lab-alone BARE="kafka2 db1"
+	@$(MAKE) --no-print-directory -j --output-sync servers lab-alone lint unit BARE="kafka2 db1" BESIDE="nice -n 5"
 	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 	@$(VENV)python -m lab down
 
@@ -81,7 +82,7 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
 
 servers: dist build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
-	@$(LAB_TESTS) --session-timeout 900 -n 3 --dist loadfile -m "not drill" tests/servers
+	@$(LAB_TESTS) --session-timeout 900 -n 4 --dist loadfile -m "not drill" tests/servers
 
 check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.py, or T="… -k kill_9"
 	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/lab/test_faults.py))
@@ -106,13 +107,13 @@ drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and 
 	@$(VENV)python -m drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
 unit: setup ## the unit tests: half a minute, no root
-	@$(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
+	@$(BESIDE) $(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
 
 mutations: setup ## does a test notice where a safety mechanism is taken away, in a copy? ONLY=gate for some
 	@$(VENV)python -m tests.mutations $(if $(ONLY),'$(ONLY)')
 
 lint: setup ## ruff, mypy --strict, and which folder may import which
-	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
+	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(BESIDE) $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
 
 build/tools/.whole: dist/tools.lock
 build/ansible/.whole: bench/ansible/requirements.lock

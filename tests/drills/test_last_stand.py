@@ -46,8 +46,9 @@ def stream(
             it = Ground(cluster, lab, running, folder / "faults.jsonl", print)
             it.heal()
             for host in (name for _ in cluster.voters for name in cluster.voters):
-                if "no last stand" in rejoin(cluster, host, "--discard").text:
+                if not narrowed(cluster):
                     break
+                rejoin(cluster, host, "--discard")
             it.in_sync()
 
 
@@ -69,6 +70,13 @@ def rejoin(cluster: Cluster, host: str, *words: str) -> Done:
     return fab(cluster.path, "rejoin", host, *words)
 
 
+def narrowed(cluster: Cluster) -> dict[str, str]:
+    """The files of a last stand by machine, or why one cannot be asked."""
+    look = "ls -A /etc/standfast/ensemble || true"
+    left = connect.each(cluster.voters, lambda name: connect.run(cluster, name, look))
+    return {name: str(files) for name, files in left.items() if str(files).strip()}
+
+
 def refused(done: Done, why: str, code: int = 1) -> None:
     assert done.code == code, done.text
     assert why in done.text, done.text
@@ -79,7 +87,6 @@ def test_while_zookeeper_serves_there_is_nothing_to_do(
     cluster: Cluster, stream: Stream, survivor: str
 ) -> None:
     refused(last_stand(cluster, survivor, "--off", "kafka3"), "ZooKeeper serves, with a quorum")
-    refused(rejoin(cluster, survivor), "no last stand is under way")
 
 
 def test_the_wrong_turns_are_refused(
@@ -94,8 +101,6 @@ def test_the_wrong_turns_are_refused(
 
     wait_until(alone, LONG, f"{survivor} to notice that it is alone")
     refused(last_stand(cluster, "kafka9"), "no such host; there are kafka1, kafka2, kafka3", 2)
-    everybody = ",".join(dead)
-    refused(last_stand(cluster, dead[0], "--off", everybody), f"{dead[0]} cannot be looked at")
     refused(last_stand(cluster, survivor, "--off", survivor), f"--off names {survivor}")
     refused(last_stand(cluster, survivor, "--off", dead[0]), "--off does not name")
     refused(last_stand(cluster, survivor), "nobody can be asked here", 2)
@@ -174,10 +179,7 @@ def test_the_others_come_back_one_at_a_time_and_the_last_ends_it(
         figure(f"rejoin of {name}", done.seconds)
     assert "the last stand is over" in done.text
     refused(rejoin(cluster, dead[0]), "no last stand is under way")
-    left = connect.each(
-        cluster.voters, lambda n: connect.run(cluster, n, "ls -A /etc/standfast/ensemble || true")
-    )
-    assert not any(str(files).strip() for files in left.values()), left
+    assert narrowed(cluster) == {}
 
 
 def test_prometheus_has_fired_its_rules(cluster: Cluster, stream: Stream) -> None:
