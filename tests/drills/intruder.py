@@ -102,6 +102,8 @@ def callers(cluster: Cluster, folder: Path, here: str) -> dict[str, ssl.SSLConte
     voter = Identity("zookeeper", "zookeeper", cluster.name, "", here)
     elsewhere = replace(voter, address="192.0.2.1")
     authority.write(own, signs.files(voter))
+    # The applications' authority signs node_exporter's certificate.
+    (believed := folder / SERVERS).write_text("".join(signs.certificates.values()))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(authority, "LIFE", timedelta(minutes=-1))
         ended = signs.files(voter)
@@ -114,13 +116,13 @@ def callers(cluster: Cluster, folder: Path, here: str) -> dict[str, ssl.SSLConte
     found: dict[str, ssl.SSLContext | None] = {}
     for number, (who, files) in enumerate(forged.items()):
         authority.write(folder / f"{number}", files)
-        found[who] = shows(own / SERVERS, folder / f"{number}")
+        found[who] = shows(believed, folder / f"{number}")
     return found | {
-        MEMBER: shows(own / SERVERS, own),
+        MEMBER: shows(believed, own),
         "no TLS": None,
-        "no certificate": shows(own / SERVERS, None),
-        "TLS 1.1": shows(own / SERVERS, own, ssl.TLSVersion.TLSv1_1),
-        OLDER: shows(own / SERVERS, own, ssl.TLSVersion.TLSv1_2),
+        "no certificate": shows(believed, None),
+        "TLS 1.1": shows(believed, own, ssl.TLSVersion.TLSv1_1),
+        OLDER: shows(believed, own, ssl.TLSVersion.TLSv1_2),
     }
 
 
