@@ -49,11 +49,11 @@ def stream(
 ) -> Iterator[Stream]:
     folder = connect.ROOT / "build" / "drills" / time.strftime("test-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name="test", rate=RATE) as running:
-        running.start()
         with suppress(Overdue):  # on a busy machine it waits for its turn: then as it is
             wait_until(
                 lambda: hosts.archived(cluster), 60, "the servers' class-data archives", every=1
             )
+        running.start()
         running.healthy()
         yield running
 
