@@ -200,10 +200,13 @@ def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever
     victims = apart(cluster, stream)
     folder = "/run/systemd/system/{}.d"
 
+    def doomed(host: str) -> None:
+        name = victims[host]
+        connect.run(cluster, host, sh(broken(name, folder.format(name), joins=False)))
+
     def ill(host: str) -> float:
         """Returns the seconds from its hang to its first restart."""
         name = victims[host]
-        connect.run(cluster, host, sh(broken(name, folder.format(name), joins=False)))
         before, began = unit(cluster, host, name), time.monotonic()
 
         def started(times: int) -> bool:
@@ -225,6 +228,7 @@ def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever
 
     with stream.fault("a broker, a ZooKeeper and a collector hang, and fail again and again"):
         try:
+            everywhere(victims, doomed)
             took = everywhere(victims, ill)
             stream.flows()
         finally:
