@@ -25,6 +25,7 @@ from roles import (
     topics,
     zookeeper,
 )
+from tasks.deploy import Part, part
 
 connect.ready(connect.cluster(), host)
 before.lock_others_out()
@@ -58,16 +59,17 @@ if managed:
     sets.configure()
     identity.configure()
 
-if "zookeeper" in host.groups:
+if "zookeeper" in host.groups and part() is not Part.FILES:
     zookeeper.configure()
     zookeeper.start()
 
-if "node" in host.groups:
+if "node" in host.groups and part() is not Part.FILES:
     aides.start()
 
-if "kafka" in host.groups:
+if "kafka" in host.groups and part() is not Part.FILES:
     kafka.start()
-    topics.start()
+    if part() is Part.ALL:
+        topics.start()
     consumers.start()
 
 if connect.cluster().monitors:

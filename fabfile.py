@@ -244,7 +244,7 @@ def remove(
     name="last-stand",
     positional=["host"],
     help={
-        "host": "a host that is left, and whose data count",
+        "host": "a host or a witness that is left, and whose data count",
         "off": "the machines that are switched off and will stay so: --off=kafka1,kafka2",
         "yes": "do not ask before the inventory's fence commands are run",
     },
@@ -315,11 +315,13 @@ def restore(_: Connection, file: str, yes: bool = False, without: str = "") -> N
 @task(
     positional=["host"],
     help={
-        "host": "its name in the inventory; the new machine is switched on, and has nothing on it",
+        "host": "its name in the inventory, or several with commas; each is on, and bare",
         "off": "the old machine is switched off, and will stay so",
-        "key": "the new machine's host key, as its console shows it: --key=SHA256:…",
+        "key": "the new machine's host key, as its console shows it: --key=SHA256:…,SHA256:…",
+        "discard": "partitions that had every replica on these machines begin empty",
         "rate": "bytes a second that each other broker copies to it at most (default: 32MB)",
         "yes": "do not ask before the inventory's fence command is run",
+        **WITHOUT,
     },
 )
 def replace(
@@ -329,11 +331,13 @@ def replace(
     key: str = "",
     rate: str = "32MB",
     yes: bool = False,
+    discard: bool = False,
+    without: str = "",
 ) -> None:
-    """Put a new machine in the place of one that died for good; run again, it goes on."""
+    """Put new machines in the place of those that died for good; run again, it goes on."""
     from tasks.replace import replace
 
-    sys.exit(replace.main(host, off, key, rate, yes))
+    sys.exit(replace.main(host, off, key, rate, yes, discard))
 
 
 @task(positional=["name"], help={"name": "feed, or one of the inventory's applications"})

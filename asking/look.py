@@ -30,6 +30,8 @@ JOURNAL = Path("/var/lib/standfast/roll.jsonl")
 LAST_STAND = "/run/standfast/guardian/last-stand.json"
 ENSEMBLE = "/etc/standfast/ensemble/record.json"
 IDENTITIES = SETS / "identity"
+REPLACEMENT = "/var/lib/standfast/replacement.json"
+ZOOKEEPER = Path("/var/lib/zookeeper")
 ALERTS = Path("/var/lib/standfast/alert/state.json")
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
 RULES = "nft -st list table inet standfast"  # -st: without counters and refused addresses
@@ -315,6 +317,10 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "sysctl": sysctls(asked["sysctl"]),
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),
         "myid": text("/var/lib/zookeeper/data/myid").strip(),
+        # A voter that began empty and was never written to has only snapshot.0.
+        "voter_data": any(p.name != "snapshot.0" for p in ZOOKEEPER.glob("*/version-2/[ls]*")),
+        "left_out": (ZOOKEEPER / "left-out").exists(),
+        "replacing": Path(REPLACEMENT).exists(),
         "synchronised": synchronised(),
         "can_synchronise": not container or container == "none",
         "monotonic": time.monotonic(),

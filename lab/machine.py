@@ -158,9 +158,10 @@ class Lab:
         together([partial(hosts.cut_disk, self.plan, name) for name in names])
         self._bury(names)
 
-    def replace(self, name: str) -> None:
+    def replace(self, name: str, bare: bool = True) -> None:
         """Put a new, bare machine in a host's place: another disk, another host key. known_hosts
         keeps the old key, as a real operator's does. The address is what the inventory says now.
+        Unless `bare`, it has Java and Python already.
         """
         self.plan.machine(name)
         require.linux_and_root()
@@ -169,6 +170,8 @@ class Lab:
                 self.kill(name)
             self.plan.disk_of(name).unlink(missing_ok=True)
             self.plan.layer_of(name).unlink(missing_ok=True)
+            if not bare:
+                self._furnish(name, self._recorded_base())
             known = ssh.known_hosts(self.plan)
             before = known.read_text()
             ssh.forget(self.plan, name)

@@ -34,6 +34,7 @@ from roles.sets.facts import read
 from roles.topics.facts import differences
 from roles.zookeeper.facts import Voter
 from tasks import lock
+from tasks.deploy import Part, part
 
 _asking = threading.Lock()
 
@@ -85,9 +86,10 @@ def refuse() -> None:
     with ThreadPoolExecutor(1) as beside:
         asked = beside.submit(differences, inventory.get_group("kafka")[0])
         machines, topics = _machines(), json.loads(asked.result() or "[]")
-    sets = _sets(machines)
+    sets, whole = _sets(machines), part() is Part.ALL
+    topics = topics if whole else []
     found = [
-        *last_stand.refusals(cluster(), _snapshot(machines)),
+        *(last_stand.refusals(cluster(), _snapshot(machines)) if whole else []),
         *occupied.refusals(cluster(), sets, machines),
         *refusals(cluster(), sets, machines, topics, moving(), SECURING in os.environ),
         *identity.refusals(machines),

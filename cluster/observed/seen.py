@@ -301,6 +301,9 @@ class MachineSeen:
     synchronised: bool
     can_synchronise: bool
     myid: str = ""  # the number in its voter's data; "" without data
+    voter_data: bool = True  # whether its voter has a snapshot or a transaction log
+    left_out: bool = False  # whether its voter waits for `fab rejoin`
+    replacing: bool = False  # whether `fab replace` has begun on it, and not ended
     monotonic: float = 0.0  # seconds since its boot: the clock of systemd's time stamps
     journal: tuple[Mapping[str, Any], ...] = ()  # the latest entries of rolls, the oldest first
     last_stand: LastStand | None = None  # what its guardian saw

@@ -134,7 +134,8 @@ def last_stand(
     if host not in used:
         what = ill.get(host) or "it holds no data"
         why = f"ZooKeeper's data on {host} cannot be used: {what}"
-        return Refused(why, "switch another machine on: one whose data are whole must lead")
+        other = "switch another machine on: one whose data are whole must lead"
+        return Refused(why, f"fab last-stand {used[0]}" if used else other)
     if len(used) > len(cluster.voters) // 2:
         why = f"{listed(used)} are there, {len(used)} of {len(cluster.voters)}: enough for a quorum"
         return Refused(why, "fab status: it says why they have none")
@@ -253,7 +254,8 @@ def _diverged(
 def following(cluster: Cluster, members: Sequence[int]) -> str:
     """Return the operator's next step after a rejoin, or after a last stand began."""
     host = next_to_rejoin(cluster, members)
-    return f"when {host} is mended, switch it on, and: fab rejoin {host}" if host else "fab status"
+    back = f"when {host} is mended, switch it on, and: fab rejoin {host}"
+    return f"{back}; if it is destroyed: fab status" if host else "fab status"
 
 
 def next_to_rejoin(cluster: Cluster, members: Sequence[int]) -> str:

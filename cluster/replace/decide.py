@@ -1,13 +1,11 @@
-"""Whether a bare machine may take the place of one that died for good, and what comes first. Pure.
-
-The new machine has the old one's name and ids, and none of its data. So no other machine may be
-ill, the old one must be off, and no partition may depend on the old disk.
+"""The checks in the course of a replacement: are the old machines gone, is a deploy or a roll due,
+and are the new machines back? Pure.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from cluster.files.render import FileSet
@@ -15,39 +13,11 @@ from cluster.health import servers as health
 from cluster.model import Cluster, Host
 from cluster.observed import in_use
 from cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
-from cluster.plan import last_stand
-from cluster.recovery.ensemble import Refused
+from cluster.recovery import losses
+from cluster.recovery.under_way import last_stand, narrowed
 from cluster.roll import gates
 from cluster.roll.due import is_staged
 from cluster.sizes import show_size
-from cluster.words import Places, places
-
-
-def refusal(cluster: Cluster, name: str, seen: Snapshot, begun: bool) -> Refused | None:
-    """Return why the machine `name` cannot be replaced yet, or None if it can.
-
-    `begun` says that the deploy on the new machine has started. Then the machine that answers to
-    the name is the new one, and its replicas are being filled.
-    """
-    again = f"then fab replace {name}"
-    for stand in last_stand.refusals(cluster, seen):
-        return Refused(f"{stand.what}: {stand.old}", f"{stand.instead}; {again}")
-    own = cluster.hosts.get(name)
-    if ill := [
-        *health.ensemble(cluster, seen.voters, but=name),
-        *gates.brokers(cluster, seen, but=own),
-    ]:
-        return Refused(f"another machine is ill: {ill[0]}", f"fab status; {again}")
-    if own and not begun and (last := counted_on(seen, own)):
-        why = (
-            f"the disk of {name} held the last copy in sync of {places(last)}. An empty broker of "
-            "its number would lead there, and the other copies would cut themselves down to it"
-        )
-        return Refused(why, f"fab rescue --gone {name}; {again}")
-    # Do not require min ISR: the new machine's replica may be what restores it.
-    if ill := health.whole(seen.topics, {own.broker_id} if own else ()):
-        return Refused(f"a copy elsewhere is not whole: {ill[0]}", f"fab status --watch; {again}")
-    return None
 
 
 def provisioned(seen: MachineSeen, sets: Iterable[FileSet]) -> bool:
@@ -85,23 +55,25 @@ def unknown(
     )
 
 
-def lives(cluster: Cluster, name: str, seen: Snapshot) -> str:
-    """Return a sentence on a sign that the machine lives, or on why that is unknown. Return "" if
-    the other machines see it as dead.
+def lives(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
+    """Return a sentence on a sign that one of the old machines lives, or on why that is unknown.
+    Return "" if the others see them as dead. Without a quorum only a voter itself can tell.
     """
-    voters = dict(seen.voters)
-    own = voters.pop(name, None)
-    if own and own.state:
-        return f"its ZooKeeper is a {own.state}"
-    silent = [voter.complaint for voter in voters.values() if voter.complaint]
-    if why := next(iter(silent), seen.registry.complaint):
+    if serving := [name for name in names if seen.voter(name).state]:
+        return f"ZooKeeper on {serving[0]} is a {seen.voter(serving[0]).state}"
+    if not health.leading(seen.voters):
+        return ""
+    others = [n for n in losses.members(cluster, seen) if n not in (*names, *cluster.without)]
+    voters = [seen.voter(name) for name in others]
+    silent = (seen.voter(n).complaint for n in others if not losses.is_begun(seen, n))
+    if why := next(filter(None, silent), seen.registry.complaint):
         return f"not all could be asked: {why}"
-    following = sum(voter.state == "follower" for voter in voters.values())
-    if any((voter.synced or 0) > following for voter in voters.values()):
+    following = sum(voter.state == "follower" for voter in voters)
+    if any((voter.synced or 0) > following for voter in voters):
         return "ZooKeeper's leader has one follower more than the other voters"
-    host = cluster.hosts.get(name)
-    if host and (at := seen.registry.brokers.get(host.broker_id)):
-        return f"broker {host.broker_id} is registered at {at}"
+    for host in (cluster.hosts[name] for name in names if name in cluster.hosts):
+        if at := seen.registry.brokers.get(host.broker_id):
+            return f"broker {host.broker_id} is registered at {at}"
     return ""
 
 
@@ -129,26 +101,39 @@ def smaller(new: Size, others: Iterable[Size]) -> str:
     return f"it has {new}, each of the others {least} at least"
 
 
-def counted_on(seen: Snapshot, host: Host) -> Places:
-    """The partitions whose in-sync set has the host's broker, and no other that lives."""
-    alive = seen.registry.brokers.keys() - {host.broker_id}
-    return health.partitions(
-        seen.topics, lambda _, p: host.broker_id in p.isr and not alive & set(p.isr)
-    )
-
-
-def copied(topics: TopicsSeen, host: Host) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
-    """Return the brokers that fill the host's replicas, as {topic: {partition: (from, to)}}. `to`
-    is always empty: the host's broker may not run yet, and then it cannot be throttled.
+def copied(
+    topics: TopicsSeen, hosts: Iterable[Host]
+) -> dict[str, dict[int, tuple[list[int], list[int]]]]:
+    """Return the brokers that fill the hosts' replicas, as {topic: {partition: (from, to)}}. `to`
+    is always empty: a new broker may not run yet, and then it cannot be throttled.
     """
-    mine = host.broker_id
+    new = {host.broker_id for host in hosts}
     found: dict[str, dict[int, tuple[list[int], list[int]]]] = {}
-    for name, numbers in health.partitions(topics, lambda _, p: mine in p.replicas).items():
+    for name, numbers in health.partitions(topics, lambda _, p: bool(new & {*p.replicas})).items():
         partitions = topics.topics[name].partitions
-        found[name] = {n: ([b for b in partitions[n].isr if b != mine], []) for n in numbers}
+        found[name] = {n: ([b for b in partitions[n].isr if b not in new], []) for n in numbers}
     return found
 
 
-def behind(topics: TopicsSeen, host: Host) -> Places:
-    """The partitions whose copy on the host is not in sync yet."""
-    return health.partitions(topics, lambda _, p: host.broker_id in p.behind)
+def unsettled(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
+    """Return what the new machines still lack, or "". A last stand counts unless it waits for a
+    machine that is left out.
+    """
+    dead = cluster.dead_brokers
+    found = [
+        *(found for name in names for found in gates.asked(seen, name)),
+        *([] if narrowed(seen.machines.values()) else health.ensemble(cluster, seen.voters)),
+        *health.registered(cluster, seen.registry),
+        *health.whole(seen.topics, dead),
+        *health.preferred(seen.topics, dead),
+    ]
+    if found:
+        return str(found[0])
+    for name in names:
+        if down := [u for u in cluster.units(name).values() if not seen.machines[name].runs(u)]:
+            return f"{down[0]} does not run on {name}"
+    single = health.partitions(seen.topics, lambda _, p: len(p.isr) < min(2, len(p.replicas)))
+    stand = last_stand(seen)
+    if stand and set(stand.topics) - single.keys():
+        return "the guardian has not restored min.insync.replicas yet"
+    return ""

@@ -11,12 +11,13 @@ from cluster.files.layout import DATA
 from cluster.health import servers as health
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
-from cluster.recovery.ensemble import following, next_to_rejoin
-from cluster.recovery.under_way import inside, last_stand, narrowed, survivor
+from cluster.recovery.losses import members
+from cluster.recovery.under_way import last_stand, narrowed, survivor
 from cluster.renewal.certificates import ended
 from cluster.sizes import show_size
 from cluster.status.explain import Cause, Explain
 from cluster.status.overview import disk_view, lag
+from cluster.status.way_back import way_back
 from cluster.status.writes import Writes, lives
 from cluster.words import Places, listed, places
 
@@ -25,14 +26,16 @@ EXPIRED = "certificate has expired"  # OpenSSL's words
 
 def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
     """Return every cause, the most urgent first."""
+    first, last = way_back(cluster, seen, explain)
     return [
         *certificates(seen),
-        *machines(cluster, seen, explain),
+        *first,
         *disks(cluster, seen, explain),
         *quorum(cluster, seen, explain),
         *brokers(cluster, seen, explain),
         *partitions(cluster, seen, writes, explain),
         *ensemble(cluster, seen, explain),
+        *last,
         *topics(cluster, seen, writes),
         *unasked(cluster, seen, writes, explain),
     ]
@@ -50,37 +53,6 @@ def certificates(seen: Snapshot) -> list[Cause]:
         return []
     what = f"certificates have ended on {listed(sorted(there))}, and nobody can connect there"
     return [Cause(what, "fab renew")]
-
-
-def machines(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Find machines that answer nothing at all, and machines without Standfast."""
-    found, gone = [], listed(explain.gone)
-    if len(explain.gone) == len(cluster.nodes):
-        do = "look at this controller's own network; if that is up, switch them on"
-        found.append(Cause("no machine answers to anything", do))
-    elif explain.gone:
-        verb = "answers" if len(explain.gone) == 1 else "answer"
-        what = f"{gone} {verb} to nothing: off, cut off or hung"
-        found.append(Cause(what, _switch_on(cluster, seen, explain)))
-    if explain.bare:
-        what = f"nothing of Standfast is on {listed(explain.bare)}"
-        found.append(Cause(what, "make deploy"))
-    return found
-
-
-def _switch_on(cluster: Cluster, seen: Snapshot, explain: Explain) -> str:
-    """Return the remedy for dead machines. They rejoin a narrowed ensemble one at a time. Without a
-    quorum, the remedy also offers a manual last stand.
-    """
-    of = narrowed(seen.machines.values())
-    if of and (name := next_to_rejoin(cluster, of.voters)):
-        return f"one at a time: switch {name} on, or mend its network; fab rejoin {name}"
-    do = f"switch {listed(explain.gone)} on, or mend the network"
-    here = [name for name in cluster.voters if name not in explain.away]
-    hosts = [name for name in cluster.hosts if name in here]
-    if of or explain.led or not hosts or len(here) > len(cluster.voters) // 2:
-        return do
-    return f"{do}; where that cannot be done soon: fab last-stand {hosts[0]}"
 
 
 def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -105,16 +77,15 @@ def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     """Report a ZooKeeper without a leader: no failover happens, and nothing can be changed."""
     if explain.led:
         return []
-    of = narrowed(seen.machines.values())
-    voters = inside(cluster, of) if of else list(cluster.voters)
+    voters = members(cluster, seen)
     most = len(voters)
     answer = sum(not v.complaint for name, v in seen.voters.items() if name in voters)
     what = f"ZooKeeper has no quorum: {answer} of {most} voters answer, {most // 2 + 1} must"
     here = [name for name in cluster.voters if name not in explain.away]
     mends = [cause.do for cause in explain.together("zookeeper", here, explain.voter)]
-    if not mends and explain.gone:
-        mends = [_switch_on(cluster, seen, explain)]
-    do = mends[0] if mends else "journalctl -u zookeeper.service on every voter"
+    first, _ = way_back(cluster, seen, explain)
+    mends += [cause.do for cause in first]
+    do = mends[0] if mends else f"fab status --watch; or else {health.EVERY_VOTER}"
     # A new producer gets its producer id from ZooKeeper.
     return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
 
@@ -145,7 +116,7 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
     )
     if leaderless:
         what = f"no leader yet for {places(leaderless)}"
-        found.append(Cause(what, f"fab status again, in some seconds; {health.EVERY_BROKER}"))
+        found.append(Cause(what, "fab status again, in some seconds; if it stays: fab rescue"))
     late: dict[str, list[str]] = {}
     for name, host in cluster.hosts.items():
         there = health.behind(seen.topics, host.broker_id) if host.broker_id in writes.live else {}
@@ -177,17 +148,13 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     if not explain.led:
         return []  # quorum() says so
     of = narrowed(seen.machines.values())
-    voters = inside(cluster, of) if of else list(cluster.voters)
+    voters = members(cluster, seen)
     here = [name for name in voters if name not in explain.away]
     found = explain.together("zookeeper", here, explain.voter)
-    if of:
-        outside = [name for name in cluster.voters if name not in voters]
-        what = f"ZooKeeper's ensemble is narrowed to {listed(voters)} since a last stand"
-        out = f"{what}; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
-        if outside:
-            found.append(Cause(out, following(cluster, of.voters)))
-        else:  # the last rejoin was interrupted before it removed the notes of the narrowing
-            found.append(Cause(f"{what}: its end was interrupted", f"fab rejoin {voters[-1]}"))
+    marked = [name for name in here if name in seen.machines and seen.machines[name].left_out]
+    if marked and not of:
+        what = f"ZooKeeper on {listed(marked)} is still held back by a last stand that is over"
+        found.insert(0, Cause(what, f"standfast ensemble whole on {listed(marked)}, as root"))
     others = len(voters) - 1
     silent = sum(explain.voter(name) is not None for name in voters)
     leaders = health.leading(seen.voters)

@@ -9,8 +9,9 @@ from typing import Literal
 from cluster.files.render import FileSet
 from cluster.health.servers import leading
 from cluster.model import Cluster
-from cluster.observed.seen import BARE, Snapshot
+from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import NONSENSE
+from cluster.recovery.losses import never_deployed, removed, to_replace
 from cluster.roll.due import Due
 from cluster.status.overview import process
 from cluster.status.writes import lives
@@ -59,19 +60,20 @@ class Restarted:
 class Explain:
     """Diagnoses one service on one host. A method returns None if the service is healthy.
 
-    `bare` lists the machines without Standfast, `gone` those that answer nothing, and `removed`
-    those that have left the cluster or not yet joined it. `away` is the union of the three: the
-    services of these machines need no cause of their own.
+    `new` lists the machines that `fab replace` is for, `bare` the others without Standfast, `gone`
+    those that answer nothing, and `removed` those that have left the cluster or not yet joined it.
+    `away` is their union: the services of these machines need no cause of their own.
     """
 
     def __init__(self, cluster: Cluster, seen: Snapshot, steps: Steps) -> None:
         self.cluster, self.seen = cluster, seen
         self.removed = removed(cluster, seen)
         self.steps = {at: step for at, step in steps.items() if at[0] not in self.removed}
-        self.bare = [n for n in never_deployed(cluster, seen) if n not in self.removed]
-        others = [n for n in cluster.nodes if n not in (*self.removed, *self.bare)]
-        self.gone = [name for name in others if self._is_gone(name)]
-        self.away = {*self.gone, *self.bare, *self.removed}
+        self.new = to_replace(cluster, seen)
+        others = [n for n in cluster.nodes if n not in (*self.removed, *self.new)]
+        self.bare = [name for name in never_deployed(cluster, seen) if name in others]
+        self.gone = [name for name in others if name not in self.bare and self._is_gone(name)]
+        self.away = {*self.gone, *self.bare, *self.new, *self.removed}
         self.led = bool(leading(seen.voters))
 
     def broker(self, name: str) -> Down | None:
@@ -183,27 +185,3 @@ def unreached(cluster: Cluster) -> str:
 def open_ports(cluster: Cluster) -> str:
     """Return the remedy for a controller that reaches neither Kafka nor ZooKeeper."""
     return f"open ports {cluster.ports.kafka} and {cluster.ports.zookeeper} from here to every host"
-
-
-def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return the hosts with no voter, no replica, and a broker that neither runs nor is enabled. A
-    host is in this state after `fab remove` and before `fab add`.
-    """
-    if seen.registry.complaint or seen.topics.complaint or not seen.topics.topics:
-        return []
-    parts = (p for topic in seen.topics.topics.values() for p in topic.partitions)
-    serving = {broker for p in parts for broker in p.replicas} | seen.registry.brokers.keys()
-    found = []
-    for name, host in cluster.hosts.items():
-        machine = seen.machines.get(name)
-        starts = machine and (machine.runs("kafka.service") or machine.is_enabled("kafka.service"))
-        if not host.zookeeper_id and host.broker_id not in serving and not starts:
-            found.append(name)
-    return found
-
-
-def never_deployed(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return the machines that answered, and have nothing of Standfast installed."""
-    bare = {name for name, why in seen.unasked.items() if why == BARE}
-    bare |= {n for n, m in seen.machines.items() if not any(s.installed for s in m.sets.values())}
-    return [name for name in cluster.nodes if name in bare]

@@ -68,7 +68,8 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     deploy has to stage. Both are empty if they are unknown.
     """
     explain, writes = Explain(cluster, seen, steps), Writes(cluster, seen)
-    if explain.bare and not seen.machines.keys() - set(explain.bare) and not serves(seen):
+    deployed = seen.machines.keys() - set(explain.bare)
+    if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):
         what = f"nothing of Standfast is on {listed(explain.bare)}"
         return Verdict("down", "nothing was deployed here", (Cause(what, "make deploy", "down"),))
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]

@@ -8,10 +8,13 @@ from pyinfra.api.exceptions import DeployError
 
 import roles
 from cluster.files.layout import PROBE
+from cluster.recovery.under_way import narrowed
 from connect import cluster
+from roles.sets.facts import read
 from roles.sets.operations import activate
 from roles.zookeeper.facts import Voter, VoterState, may_bootstrap
 from roles.zookeeper.operations import bootstrap, myid
+from tasks.deploy import Part, part
 
 WAIT = f"wait {PROBE} zookeeper --deadline 90"
 
@@ -25,7 +28,7 @@ def configure() -> None:
     # A voter that is down for days may hold the data that all others lack.
     voters = {name: seen.pop(name, VoterState(has_data=True)) for name in cluster().voters}
     try:
-        first = may_bootstrap(voters, others=seen)
+        first = part() is Part.ALL and may_bootstrap(voters, others=seen)
     except ValueError as error:
         raise DeployError(f"zookeeper: {error}") from error
     myid(name="Write the voter's number", number=cluster().voters[host.name].zookeeper_id)
@@ -35,8 +38,11 @@ def configure() -> None:
 
 @deploy("Start ZooKeeper")
 def start() -> None:
+    # A new voter cannot serve in a narrowed ensemble before `fab replace` has rejoined it.
+    seen = (read(one) for one in inventory.get_group("node"))
+    waits = not narrowed(filter(None, seen))
     activate(
         name="Start ZooKeeper, and wait until it serves",
         sets=[roles.rendered()["zookeeper"]],
-        waits={"zookeeper": f"{roles.program()} {WAIT}"},
+        waits={"zookeeper": f"{roles.program()} {WAIT}"} if waits else None,
     )

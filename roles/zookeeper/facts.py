@@ -14,26 +14,23 @@ from cluster.files.layout import (
     MYID,
     SNAPSHOTS,
     TRANSACTIONS,
-    ZOOKEEPER,
 )
 
 
 @dataclass(frozen=True)
 class VoterState:
     """A voter's disk. `has_data`: it has a snapshot, a log or an epoch. `may_begin`: it was told
-    that it may begin empty. `has_kafka`: a broker's data are on the machine. `copy`: where its data
-    were last put aside, or "".
+    that it may begin empty. `has_kafka`: a broker's data are on the machine.
     """
 
     number: int | None = None
     has_data: bool = False
     may_begin: bool = False
     has_kafka: bool = False
-    copy: str = ""
 
 
 class Voter(FactBase[VoterState]):
-    """A voter's number, whether it holds data, and what other data the machine has."""
+    """A voter's number, whether it holds data, and whether the machine has a broker's."""
 
     default = VoterState
 
@@ -42,8 +39,6 @@ class Voter(FactBase[VoterState]):
             f"if [ -s {MYID} ]; then echo myid $(cat {MYID}); fi; "
             f"if [ -e {INITIALIZE} ]; then echo initialize; fi; "
             f"if [ -e {META} ]; then echo kafka; fi; "
-            f"find {ZOOKEEPER} -name 'snapshot.*' ! -path '{SNAPSHOTS}/version-2/*' "
-            "-printf '%T@ copy %h\\n' 2>/dev/null | sort -n | tail -n 1 | cut -d ' ' -f 2-; "
             f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 "
             "\\( -name 'snapshot.*' -o -name 'log.*' \\) "
             "-printf 'data\\n' -quit 2>/dev/null; "
@@ -54,8 +49,7 @@ class Voter(FactBase[VoterState]):
     def process(self, output: Iterable[str]) -> VoterState:
         lines = list(output)
         number = next((int(line.split()[1]) for line in lines if line.startswith("myid ")), None)
-        copy = next((line.removeprefix("copy ") for line in lines if line.startswith("copy ")), "")
-        return VoterState(number, "data" in lines, "initialize" in lines, "kafka" in lines, copy)
+        return VoterState(number, "data" in lines, "initialize" in lines, "kafka" in lines)
 
 
 def may_bootstrap(
@@ -81,10 +75,7 @@ def may_bootstrap(
             "ensemble would know none of its topics. fab restore brings them back, also without a "
             f"backup; only where its records are wanted no more, move {DATA} away everywhere"
         )
-    copies = [f"{name}:{voter.copy}" for name, voter in voters.items() if voter.copy]
     raise ValueError(
         f"{', '.join(empty)} hold no data, {having} does: without a majority that holds data "
-        f"nothing elects a leader safely. Restore {SNAPSHOTS}/version-2 and "
-        f"{TRANSACTIONS}/version-2 on more than half of the voters, all from the same source "
-        f"({', '.join([*copies, 'a disk of theirs'])}), then deploy again"
+        "nothing elects a leader safely. fab status names the command that brings them back"
     )

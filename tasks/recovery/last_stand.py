@@ -9,7 +9,7 @@ The guardian then sees a single broker, and lets it take writes alone.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 
 from rich.console import Console
@@ -50,7 +50,7 @@ def main(host: str, off: str, yes: bool) -> int:
     130 Ctrl-C.
     """
     cluster, console = connect.begin("last stand of"), tasks.console()
-    ensemble.chosen(cluster, "last-stand", host, [n for n in cluster.hosts if n in cluster.voters])
+    ensemble.chosen(cluster, "last-stand", host, cluster.voters)
     words = [word.strip() for word in off.split(",") if word.strip()]
     for word in words:
         ensemble.chosen(cluster, "last-stand: --off", word, cluster.voters)
@@ -58,6 +58,23 @@ def main(host: str, off: str, yes: bool) -> int:
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a last stand"):
             return _begin(cluster, console, host, words, yes, seen)
+
+
+def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> None:
+    """Narrow the ensemble to `holders`, under the caller's lock. The caller vouches that every
+    other member is destroyed or has no data. Raises OSError.
+    """
+    seen = ensemble.look(cluster)
+    counted = {name: at for name, at in seen.items() if name in holders or at.mode}
+    intact = (name for name in holders if not seen[name].fault)
+    plan = last_stand(cluster, next(intact, holders[0]), counted)
+    if isinstance(plan, Refused) or plan.dead:
+        raise OSError(plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer")
+    console.print(
+        f"ZooKeeper goes on with the data of {listed(plan.voters)}. What was acknowledged while "
+        "no surviving broker was in sync is lost: fab audit --ledger names it"
+    )
+    _narrow(cluster, console, _record(cluster, plan), seen)
 
 
 def _begin(
@@ -72,7 +89,22 @@ def _begin(
     if record and all(not seen[name].complaint for name in _names(cluster, record)):
         if forks := elsewhere(record, seen):
             ensemble.refuse("last-stand", forks)
-        return _narrow(cluster, console, record, seen)  # finish an interrupted last stand
+    else:  # with a record, an interrupted last stand is finished
+        record = _agreed(cluster, console, host, off, yes, seen)
+    _narrow(cluster, console, record, seen)
+    console.print(f"next: {following(cluster, record.voters)}")
+    return 0
+
+
+def _agreed(
+    cluster: Cluster,
+    console: Console,
+    host: str,
+    off: list[str],
+    yes: bool,
+    seen: Mapping[str, Sight],
+) -> Narrowed:
+    """Return the record of a new last stand once the silent machines are off; or exit."""
     plan = last_stand(cluster, host, seen)
     if isinstance(plan, Refused):
         ensemble.refuse("last-stand", plan)
@@ -85,12 +117,17 @@ def _begin(
     if not isinstance(after, Narrow) or after.dead != plan.dead:
         why = after.why if isinstance(after, Refused) else f"now {listed(after.dead)} are dead"
         connect.die(f"last-stand: stopped, it changed meanwhile: {why}\nnext: fab status")
+    return _record(cluster, plan)
+
+
+def _record(cluster: Cluster, plan: Narrow) -> Narrowed:
     numbers = tuple(sorted(cluster.voters[name].zookeeper_id for name in plan.voters))
-    record = Narrowed(numbers, time.time(), ensemble.me(), plan.epoch, plan.zxid)
-    return _narrow(cluster, console, record, seen)
+    return Narrowed(numbers, time.time(), ensemble.me(), plan.epoch, plan.zxid)
 
 
-def _narrow(cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[str, Sight]) -> int:
+def _narrow(
+    cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[str, Sight]
+) -> None:
     inside = _names(cluster, record)
     began = time.monotonic()
     done = [n for n in inside if seen[n].members == frozenset(record.voters) and seen[n].record]
@@ -101,9 +138,13 @@ def _narrow(cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[
     for name in inside:
         ensemble.serves(cluster, name, record.voters)
     console.print(f"ZooKeeper serves on {listed(inside)} ({time.monotonic() - began:.0f} s)")
-    alive = _brokers(cluster, inside)
-    _deregister(cluster, alive, record)
-    writing(cluster, alive, again=len(done) == len(inside))
+    alive = _brokers(cluster, inside, [name for name, at in seen.items() if at.complaint])
+    if not alive:
+        console.print("no broker answers: nothing takes writes until one is back")
+        return
+    servers = [f"{cluster.voters[name].address}:{cluster.ports.zookeeper}" for name in inside]
+    _deregister(cluster, servers[0], alive, record)
+    writing(cluster, servers, alive, again=len(done) == len(inside))
     console.print(f"{listed(alive)} {'takes' if len(alive) == 1 else 'take'} writes "
                   f"({time.monotonic() - began:.0f} s)")  # fmt: skip
     left = _left_offline(cluster, alive)
@@ -111,8 +152,6 @@ def _narrow(cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[
         console.print(Text(f"offline until a host of their in-sync set is back: {places(left)}",
                            "red"))  # fmt: skip
         console.print("where that host is destroyed: fab rescue shows what the others hold")
-    console.print(f"next: {following(cluster, record.voters)}")
-    return 0
 
 
 def _names(cluster: Cluster, record: Narrowed) -> list[str]:
@@ -120,21 +159,19 @@ def _names(cluster: Cluster, record: Narrowed) -> list[str]:
     return [numbers[n] for n in record.voters if n in numbers]
 
 
-def _brokers(cluster: Cluster, voters: Iterable[str]) -> list[str]:
-    """Return the hosts whose brokers go on: the hosts of the surviving `voters`, and the hosts
-    without a voter whose broker answers.
+def _brokers(cluster: Cluster, voters: Collection[str], dead: Collection[str]) -> list[str]:
+    """Return the hosts whose brokers go on: the hosts of the surviving `voters`, and the others
+    whose broker answers. The `dead` are not asked.
     """
-    alone = {n: f"{h.address}:{cluster.ports.kafka}" for n, h in cluster.hosts.items()
-             if n not in cluster.voters}  # fmt: skip
-    answering = questions.each(questions.kafka_metadata, alone, ANSWER) if alone else {}
+    others = {n: at for n, at in cluster.brokers.items() if n not in (*voters, *dead)}
+    answering = questions.each(questions.kafka_metadata, others, ANSWER) if others else {}
     return [*(name for name in voters if name in cluster.hosts), *answering]
 
 
-def _deregister(cluster: Cluster, alive: list[str], record: Narrowed) -> None:
+def _deregister(cluster: Cluster, server: str, alive: list[str], record: Narrowed) -> None:
     """Delete the dead brokers' registrations, to save waiting for their sessions to expire. If this
     fails, the sessions still expire.
     """
-    server = f"{cluster.voters[alive[0]].address}:{cluster.ports.zookeeper}"
     for host in cluster.hosts.values():
         if host.name not in alive:
             with suppress(*registered.errors()):
@@ -142,16 +179,12 @@ def _deregister(cluster: Cluster, alive: list[str], record: Narrowed) -> None:
                 deregister_at(server, host.broker_id, address, record.since)
 
 
-def writing(cluster: Cluster, alive: list[str], again: bool = False) -> None:
+def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool = False) -> None:
     """Wait until these brokers are registered and, if there is only one, it takes writes alone.
-    `again` says that the last stand began earlier, so other brokers may have come back.
+    `voters` are the addresses to ask. `again` says that the last stand began earlier, so other
+    brokers may have come back.
     """
     wanted = {cluster.hosts[name].broker_id for name in alive}
-    voters = [
-        f"{cluster.voters[n].address}:{cluster.ports.zookeeper}"
-        for n in alive
-        if n in cluster.voters
-    ]
 
     def there() -> str:
         found = registry(voters)
@@ -175,9 +208,9 @@ def writing(cluster: Cluster, alive: list[str], again: bool = False) -> None:
 
 def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
     """Print the surviving and the silent voters, the partitions in sync, and what is unknown."""
-    hosts = _brokers(cluster, plan.voters)
+    hosts = _brokers(cluster, plan.voters, plan.dead)
     console.print(f"left:    {listed(plan.voters)}, ZooKeeper's data up to epoch {plan.epoch}")
-    console.print(f"silent:  {listed(plan.dead)}")
+    console.print(f"silent:  {listed(plan.dead) or 'none'}")
     told = _told(cluster, hosts)
     if told is None:
         console.print(f"unknown: which partitions are in sync on {listed(hosts)}: "

@@ -34,9 +34,27 @@ def main(host: str, discard: bool) -> int:
             return _rejoin(cluster, console, host, discard, seen)
 
 
+def widen(cluster: Cluster, console: Console, host: str) -> None:
+    """Rejoin the voter of a new machine, under the caller's lock. Raises OSError."""
+    _voter(cluster, console, host, False, ensemble.look(cluster))
+
+
 def _rejoin(
     cluster: Cluster, console: Console, host: str, discard: bool, seen: Mapping[str, Sight]
 ) -> int:
+    numbers = _voter(cluster, console, host, discard, seen)
+    if isinstance(cluster.voters[host], Host):
+        _broker(cluster, console, host)
+    console.print(f"next: {following(cluster, numbers)}")
+    return 0
+
+
+def _voter(
+    cluster: Cluster, console: Console, host: str, discard: bool, seen: Mapping[str, Sight]
+) -> tuple[int, ...]:
+    """Bring a voter into the ensemble, and return the ensemble's voters. The last one ends the
+    narrowing.
+    """
     began = time.monotonic()
     if record := record_of(seen):
         seen = ensemble.look(cluster, after=record.zxid, at=seen[host].logged)
@@ -78,14 +96,11 @@ def _rejoin(
         _put_back(cluster, console, [n for n in moved if n != host], seen)
         raise
     console.print(f"{host}: its voter is back ({time.monotonic() - began:.0f} s)")
-    if isinstance(cluster.voters[host], Host):
-        _broker(cluster, console, host)
     if plan.ends:
         for name in cluster.voters:
             ensemble.step(cluster, name, "whole")
         console.print("the ensemble is the inventory's again: the last stand is over")
-    console.print(f"next: {following(cluster, numbers)}")
-    return 0
+    return numbers
 
 
 def _put_back(

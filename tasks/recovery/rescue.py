@@ -27,7 +27,7 @@ from cluster.recovery.partitions import (
     lost,
 )
 from cluster.roll.commands import tool
-from cluster.words import listed
+from cluster.words import Places, listed
 from standfast import clients
 from standfast.servers import ask_kafka, registered
 from tasks import lock
@@ -203,6 +203,15 @@ def _elect(
     console.print("next: fab status; then fab audit, with --ledger where there is one")
 
 
+def begin_empty(cluster: Cluster, lost: Places) -> None:
+    """Let partitions begin empty whose replicas were all destroyed: the start gate of one new
+    broker then lets it lead. Raises OSError.
+    """
+    for one in stranded(cluster):
+        if one.number in lost.get(one.topic, ()):
+            _name(cluster, one, Election(one.isr[0], 0, None, held=True))
+
+
 def _name(cluster: Cluster, one: Stranded, plan: Election) -> None:
     """Write the chosen replica into ZooKeeper as the only in-sync one. Raises OSError."""
     number = cluster.hosts[plan.host].broker_id
@@ -259,7 +268,7 @@ def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:
 def _destroyed(cluster: Cluster, gone: str, found: Iterable[Stranded]) -> list[str]:
     """Return the hosts of --gone. Exit with 2 if one is unknown, or answers."""
     names = [word.strip() for word in gone.split(",") if word.strip()]
-    there = {host for one in found for host in one.copies}
+    there = {host for one in found for host, copy in one.copies.items() if copy.end}
     for name in names:
         ensemble.chosen(cluster, "rescue: --gone", name, cluster.hosts)
         if name in there:

@@ -20,8 +20,8 @@ WHERE = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
 
 
 def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
-    """Make sure that ssh knows the machine's key. `word` is the fingerprint that the operator read
-    on its console, or "" to ask. Exit with 1 if the key is not confirmed.
+    """Make sure that ssh knows the machine's key. `word` lists the fingerprints that the operator
+    read on the new machines' consoles, or is "" to ask. Exit with 1 if the key is not confirmed.
     """
     line = offered(cluster, name)
     entry, _, key = line.partition(" ")
@@ -32,7 +32,7 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
     console.print(f"{name} has a host key that is not known here:")
     console.print(f"  known  {' '.join(old) or 'none'}", soft_wrap=True)
     console.print(f"  now    {new}", soft_wrap=True)
-    if word and word != new:
+    if word and new not in word.split(","):
         connect.die(f"replace: {name} shows {new}, not {word}: is it the machine that you mean?")
     if not word:
         console.print(f"on its own console: {WHERE}")
@@ -45,7 +45,7 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
         connect.die(
             f"replace: the inventory names no known_hosts, and yours is left alone\n"
             f"next: ssh-keygen -R '{entry}'; echo '{line}' >> ~/.ssh/known_hosts; "
-            f"then fab replace {name}"
+            "then the same command again"
         )
     text = renewed(file.read_text() if file.exists() else "", {name, entry}, line)
     textfile.write(file.resolve(), text)  # atomically: another ssh may be reading it

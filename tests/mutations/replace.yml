@@ -24,5 +24,5 @@ tasks/replace/host_key.py:
   tests: [tasks/replace/test_host_key]
   without:
     - why: Another key than the one that was read on the machine is not taken.
-      text: if word and word != new
+      text: if word and new not in word.split(",")
       becomes: if False

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast import textfile
+from standfast.clients import read_properties
 from standfast.ensemble import ensemble
 from standfast.ensemble.ensemble import PROPERTIES, RECORD, Places, Record, voter
 from standfast.errors import Failure, UserError
@@ -110,10 +111,14 @@ def narrow(places: Places, record: Record) -> None:
 
 
 def narrowed(places: Places, record: Record) -> str:
-    """The voter's settings file with the record's voters alone."""
+    """The voter's settings file with the record's voters alone, at their staged addresses: a
+    machine that replaces another may have a new one, and no roll runs while this lasts.
+    """
     lines = (places.set / PROPERTIES).read_text(encoding="utf-8").splitlines()
-    out = [f"server.{n}=" for n in _numbers(places.settings()) - set(record.voters)]
-    kept = [line for line in lines if not line.startswith(tuple(out))]
+    settings, staged = places.settings(), places.set.with_name("staged") / PROPERTIES
+    settings |= read_properties(staged) if staged.exists() else {}
+    kept = [line for line in lines if not line.startswith("server.")]
+    kept += [f"server.{n}={settings[f'server.{n}']}" for n in record.voters]
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(record.since))
     head = [
         f"# A last stand since {since}, by {record.by}: the voters that are left, alone.",

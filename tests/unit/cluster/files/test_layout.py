@@ -38,4 +38,5 @@ def test_a_look_at_a_machine_reads_what_lies_there() -> None:
     wanted = {layout.SETS, layout.ROLLS, layout.LAST_STAND, layout.ALERTS}
     assert {str(at) for at in (look.SETS, look.JOURNAL, look.LAST_STAND, look.ALERTS)} == wanted
     assert str(look.IDENTITIES) == layout.IDENTITIES
+    assert (look.REPLACEMENT, str(look.ZOOKEEPER)) == (layout.REPLACEMENT, layout.ZOOKEEPER)
     assert look.ENSEMBLE.startswith(f"{layout.NARROWED}/")

@@ -1,0 +1,107 @@
+"""Machines are destroyed under a load, and the advice of `fab status` alone brings all back."""
+
+import os
+import time
+
+import pytest
+
+import connect
+from drills.fab import fab
+from drills.ground import Ground
+from drills.stream import Stream
+from drills.wait import LONG, wait_until
+from drills.way_back import Operator, blows
+from tests.drills.own_topic import fill, topic
+
+SEED = int(os.environ.get("SEED", "1"))
+STATES = 20
+
+
+@pytest.fixture
+def it(cluster, lab, deployed, tmp_path):
+    """The lab under a load."""
+    with Stream(cluster, tmp_path, rate=100, name="way-back") as stream:
+        stream.thin()
+        stream.start()
+        stream.in_sync()
+        yield Ground(cluster, lab, stream, tmp_path / "faults.jsonl", print)
+
+
+def advised(it, *destroyed):
+    operator = Operator(it.cluster, it.lab, destroyed, print)
+    operator.restore()
+    return operator
+
+
+def nothing_is_missing_or_twice(stream):
+    stream.flows()
+    assert stream.stop(), "the feed did not have everything acknowledged"
+    assert stream.result().problems() == []
+
+
+def test_two_hosts_are_destroyed(it, figure):
+    """The first among them: its deploy is the one that would alter the topics."""
+    destroyed = list(it.cluster.hosts)[:2]
+    it.kill(*destroyed)
+    it.flows()
+    began = time.monotonic()
+    operator = advised(it, *destroyed)
+    figure("two destroyed hosts: from the first advice to full", time.monotonic() - began)
+    assert operator.steps[-1] == f"fab replace {','.join(destroyed)}"
+    nothing_is_missing_or_twice(it.stream)
+
+
+@pytest.mark.drill
+@pytest.mark.parametrize("number", range(STATES))
+def test_a_state_from_the_seed(number, it, tmp_path):
+    states = blows(it.cluster, SEED, STATES)
+    blow = states[number % len(states)]
+    print(blow)
+    it.cut(*blow.off, *blow.destroyed)
+    if not set(it.cluster.hosts) <= set(blow.destroyed):
+        advised(it, *blow.destroyed)
+        nothing_is_missing_or_twice(it.stream)
+        return
+    it.stream.kill()
+    assert "all records of the log" in " ".join(advised(it, *blow.destroyed).statements)
+    with Stream(it.cluster, tmp_path / "anew", rate=100, name="anew") as stream:
+        stream.start()
+        nothing_is_missing_or_twice(stream)
+
+
+@pytest.mark.drill
+def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
+    survivor, *dead = it.cluster.voters
+    it.kill(*dead)
+    off = f"--off={','.join(dead)}"
+    wait_until(lambda: fab(it.cluster.path, "last-stand", survivor, off).code == 0, LONG, "it")
+    it.flows()
+    advised(it, dead[1])
+    nothing_is_missing_or_twice(it.stream)
+
+
+@pytest.mark.drill
+def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it):
+    stale, *destroyed = it.cluster.hosts
+    with topic(it.cluster, "gone", [2, 3]) as name:
+        fill(it.cluster, name, 1, 10**5)
+        it.kill(stale)
+        it.flows()
+        it.kill(*destroyed)
+        it.stream.kill()
+        said = " ".join(advised(it, *destroyed).statements)
+    assert "only destroyed disks were in sync for" in said
+    assert f"every replica of {name} 0 was destroyed" in said
+
+
+@pytest.mark.drill
+@pytest.mark.parametrize("kept", [0, 1])
+def test_the_voters_lose_their_data(kept, it):
+    """All of them, or all but the last."""
+    names = list(it.cluster.voters)
+    names = names[: len(names) - kept]
+    connect.each(names, lambda name: it.run(name, "systemctl stop zookeeper", 90))
+    for name in names:
+        it.run(name, "rm -rf /var/lib/zookeeper/*/version-2 && systemctl start zookeeper", 90)
+    assert advised(it).steps[0].startswith("fab last-stand" if kept else "fab restore")
+    nothing_is_missing_or_twice(it.stream)
