@@ -25,6 +25,8 @@ ARCHIVES = {
     "zookeeper": "zookeeper",
     "agent": "jmx_prometheus_javaagent",
 }  # -> the artifact that gives the version
+# Versions that earlier releases built, and that users' inventories therefore name.
+SUPERSEDED = {"zookeeper": ("3.9.5",)}
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -71,7 +73,7 @@ def build(release: str, relock: bool) -> None:
     """
     if release not in RELEASES:
         raise BuildError("SUITE", f"must be {' or '.join(RELEASES)}, is {release}")
-    java_archives(jars.HERE, relock)
+    link_superseded(java_archives(jars.HERE, relock))
     if (machine := platform.machine()) in crypto.CLASSIFIERS:  # a deploy builds any other
         provider = artifacts.crypto_place(machine)
         _report(provider, partial(crypto.build, machine, provider))
@@ -98,6 +100,20 @@ def java_archives(pins: Path, relock: bool = False) -> dict[str, Path]:
         fetch = partial(jars.fetch, service, lock, cache, pins)
         _report(found[service], partial(java_archive, service, lock, found[service], fetch))
     return found
+
+
+def link_superseded(built: dict[str, Path]) -> None:
+    """Link each superseded archive's name to the archive that replaces it. An old archive that is
+    still there is replaced too: an inventory gets the same jars in every checkout.
+    """
+    for service, versions in SUPERSEDED.items():
+        for version in versions:
+            name = built[service].with_name(f"{service}-{version}.tar")
+            part = name.with_name(f"{name.name}.part")
+            part.unlink(missing_ok=True)
+            part.symlink_to(built[service].name)
+            part.replace(name)
+            print(f"{os.path.relpath(name, ROOT)}: superseded, a link to {built[service].name}")
 
 
 def java_archive(service: str, lock: jars.Lock, tar: Path, fetch: Callable[[], Path]) -> bool:

@@ -91,7 +91,9 @@ def _inspected(server: Server, service: str) -> Layout:
         except FileNotFoundError:
             found = wanted  # which is said below
         if found != wanted:
-            what = f"is {wanted[:12]}…, and {server.archive} has {found[:12]}…: fetch it again"
+            ours = "`make dist` builds it from the jars that dist/jars.lock pins: remove this key"
+            remedy = ours if server.archive.parent == OUT else "fetch it again"
+            what = f"is {wanted[:12]}…, and {server.archive} has {found[:12]}…: {remedy}"
             raise BuildError(f"{service}.checksum", what)
     return inspect(server.archive, service)
 

@@ -6,6 +6,26 @@
   <artifactId>kafka-archive</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
+  <!-- Kafka's POM asks for a Netty and a ZooKeeper client with known vulnerabilities. The client stays on
+       3.8, the line that Kafka 3.9 is built against: a 3.9 client expires its own session while it
+       reaches no server (ZOOKEEPER-4508), so a lost quorum would cost each broker its session.
+       3.8.6 has the client's fixes; the advisories that 3.8.7 and 3.8.8 close are the server's. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>io.netty</groupId>
+        <artifactId>netty-bom</artifactId>
+        <version>4.1.141.Final</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.zookeeper</groupId>
+        <artifactId>zookeeper</artifactId>
+        <version>3.8.6</version>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>

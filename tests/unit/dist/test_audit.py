@@ -41,4 +41,4 @@ def test_every_jar_is_a_part_with_its_checksum() -> None:
     assert all(
         one["hashes"][0]["content"] == jar.sha256 for one, jar in zip(found, jars, strict=True)
     )
-    assert "pkg:maven/org.apache.zookeeper/zookeeper@3.9.5" in {one["purl"] for one in found}
+    assert "pkg:maven/org.apache.zookeeper/zookeeper@3.9.7" in {one["purl"] for one in found}

@@ -91,8 +91,20 @@ def test_a_missing_lock_is_refused(tmp_path: Path) -> None:
 def test_the_committed_lock_pins_both_servers_at_the_versions_of_the_poms() -> None:
     lock = jars.read_lock()
     assert "kafka_2.13-3.9.2.jar" in lock["kafka"]
-    assert "zookeeper-3.9.5.jar" in lock["zookeeper"]
-    assert jars.version_of(jars.HERE / "zookeeper.pom.xml", "zookeeper") == "3.9.5"
+    assert "zookeeper-3.9.7.jar" in lock["zookeeper"]
+    assert jars.version_of(jars.HERE / "zookeeper.pom.xml", "zookeeper") == "3.9.7"
+
+
+def test_no_archive_holds_the_netty_or_the_client_that_the_upstream_poms_ask_for() -> None:
+    lock = jars.read_lock()
+    assert {"zookeeper-3.8.6.jar", "zookeeper-jute-3.8.6.jar"} <= lock["kafka"].keys()
+    netty = {
+        jar.coordinates.rpartition(":")[2]
+        for archive in lock.values()
+        for jar in archive.values()
+        if jar.coordinates.startswith("io.netty:") and "tcnative" not in jar.name
+    }
+    assert netty == {"4.1.141.Final"}
 
 
 @pytest.mark.parametrize(
