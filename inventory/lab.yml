@@ -32,7 +32,7 @@ monitors:
 ports: {kafka: 9092, zookeeper: 2181, zookeeper_peer: 2888, zookeeper_election: 3888}
 
 kafka: {heap: 384M, archive: build/dist/kafka-3.9.2.tar, settings: {delete.topic.enable: true}}
-zookeeper: {heap: 96M, archive: build/dist/zookeeper-3.9.5.tar, settings: {}}
+zookeeper: {heap: 96M, archive: build/dist/zookeeper-3.9.7.tar, settings: {}}
 
 topics:
   trades: {partitions: 6}

@@ -102,7 +102,7 @@ kafka:
     num.recovery.threads.per.data.dir: 8    # the number of cores
 zookeeper:
   heap: 512M
-  archive: build/dist/zookeeper-3.9.5.tar
+  archive: build/dist/zookeeper-3.9.7.tar
   settings: {}
 
 # The topics. Standfast creates them, and never shrinks or deletes one. Names: letters, digits, dots,

@@ -96,7 +96,7 @@ def test_an_upgrade_there_and_back_loses_no_record(
     newer = inventory_with(cluster, folders[1], kafka__settings={PROTOCOL: "3.8"})
     first = deploy(older)
     assert first.code == 0, first.last_words
-    was, now = {"kafka/3.8.1", "zookeeper/3.8.4"}, {"kafka/3.9.2", "zookeeper/3.9.5"}
+    was, now = {"kafka/3.8.1", "zookeeper/3.8.4"}, {"kafka/3.9.2", "zookeeper/3.9.7"}
     assert versions(cluster) == was
     with flowing(cluster, "upgrade", MUCH) as stream:
         at_once = deploy(cluster.path)

@@ -27,7 +27,7 @@ from connect import ROOT, authority
 from dist.artifacts import crypto_place
 from standfast.servers.ask import servers
 
-ARCHIVE = ROOT / "build/dist/zookeeper-3.9.5.tar"
+ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")
 QUICK = ("-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto")
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"

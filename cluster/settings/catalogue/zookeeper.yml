@@ -1,7 +1,7 @@
 # What Standfast sets in zookeeper.properties, in the order of the file, each with its reason.
 # {names in braces} are computed from the inventory. How to read the fields: cluster/settings/catalogue.py.
 file: zookeeper.properties
-version: ZooKeeper 3.9.5
+version: ZooKeeper 3.9.7
 sections:
   - title: Who votes
     settings:

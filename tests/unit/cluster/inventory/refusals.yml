@@ -278,7 +278,7 @@ settings:
   - over: 'kafka: {settings: {min.insync.replica: 2}}'
     says: 'kafka.settings.min.insync.replica: no such Kafka 3.9.2 setting; did you mean min.insync.replicas?'
   - over: 'zookeeper: {settings: {tickTme: 1000}}'
-    says: 'zookeeper.settings.tickTme: no such ZooKeeper 3.9.5 setting; did you mean tickTime?'
+    says: 'zookeeper.settings.tickTme: no such ZooKeeper 3.9.7 setting; did you mean tickTime?'
   - over: 'topics: {trades: {settings: {log.retention.ms: 1}}}'
     says: 'topics.trades.settings.log.retention.ms: no such topic setting of Kafka 3.9.2; did you mean retention.ms?'
   - over: 'feed: {settings: {linger: 5}}'
