@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 from standfast import clients
 from standfast.gate import held, whose
 from standfast.gate.decide import Others, Step, step
+from standfast.on_disk import small_files
 from standfast.on_disk.copies import Data, Fault
 from standfast.servers import deregister, questions, registered
 from standfast.supervision import Sparing, alarm, say, some, turns
@@ -216,6 +217,8 @@ def _steps(
     for name, state in states.items():
         whole = {n for n, damaged in seen.told.items() if name not in damaged}
         damaged = name in faults and not state.rescued
+        if damaged and faults[name].intact and not set(state.isr) - {me}:
+            damaged = False  # no better replica exists
         others = Others(seen.brokers.keys(), answers, whole)
         found[name] = step(me, state.isr, damaged, others, late)
     return found
@@ -274,6 +277,10 @@ def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> 
             done.append(data.mend(fault, args.aside))
         except OSError as error:
             errors.append(f"{fault}: it cannot be put aside: {error}")
+    try:
+        done += [f"{name} is written anew" for name in small_files.repair(data.folder)]
+    except OSError as error:
+        errors.append(f"{error.filename}: it cannot be repaired: {error.strerror}")
     if done:
         alarm("mended-kafka", f"broker {args.broker_id} had damaged copies: {_some(done)}")
     return _some(errors)

@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
+from standfast.on_disk import small_files
+
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -28,11 +30,10 @@ def stranger(data: Path, known: str) -> str:
     """Return why the broker must not start; "" if it has no data, or data of cluster `known`.
     Raises OSError if the data cannot be read.
     """
-    try:
-        lines = (data / "meta.properties").read_text(encoding="utf-8").splitlines()
-    except FileNotFoundError:
-        return ""
-    mine = next((line.partition("=")[2] for line in lines if line.startswith("cluster.id=")), "")
+    meta = data / small_files.META
+    mine = (small_files.properties(meta) or {}).get("cluster.id", "")
+    if not (mine or known) and meta.exists() and any(data.glob("*/*.log")):
+        return f"{meta} is damaged, and ZooKeeper knows no cluster; next: fab restore"
     if mine in ("", known):
         return ""
     there = f"knows cluster {known}" if known else "knows no cluster: it lost its data"

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from standfast.on_disk import small_files
 from standfast.on_disk.aside import STAMP, put_aside
 from standfast.on_disk.content import WINDOW, Content
 from standfast.on_disk.layout import DATA
@@ -36,13 +37,15 @@ CLEAN = ".kafka_cleanshutdown"  # if this file exists, Kafka recovers nothing at
 @dataclass(frozen=True)
 class Fault:
     """What is wrong with a copy ("trades-0"). `since` is the segment with the first damage, at byte
-    `position` of it; None where what is there is whole, and something is missing.
+    `position` of it; None where what is there is whole, and something is missing. `intact`: its
+    records pass every check, and only a small file that vouches for them is damaged.
     """
 
     partition: str
     why: str
     since: Path | None = None
     position: int = 0
+    intact: bool = False
 
     def __str__(self) -> str:
         return f"{self.partition}: {self.why}"
@@ -58,6 +61,7 @@ def run(args: argparse.Namespace) -> int:
     data, found = Data(args.data), dict[str, dict[str, object]]()
     for partition in args.partitions or data.partitions():
         fault = data.fault(partition, compacted=True, flushed=False)
+        fault = None if fault and fault.intact else fault  # epoch and end say how good it is
         epoch, end = data.tail(partition, fault)
         high, why = data.high(partition), fault.why if fault else ""
         found[partition] = {"epoch": epoch, "end": end, "high": high, "fault": why}
@@ -73,8 +77,10 @@ class Data:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self._high = checkpoint(folder / "replication-offset-checkpoint")
-        self._flushed = checkpoint(folder / "recovery-point-offset-checkpoint")
+        self._high = checkpoint(folder / small_files.HIGH)
+        self._flushed = checkpoint(folder / small_files.FLUSHED)
+        vouch = (small_files.HIGH, small_files.META)
+        self._lost = [path for path in small_files.damaged(folder) if path.name in vouch]
 
     def fault(
         self, partition: str, compacted: bool, flushed: bool, everything: bool = False
@@ -91,6 +97,8 @@ class Data:
             what = "is not there" if not folder.is_dir() else "holds no segment"
             return None if self._new(partition) else Fault(partition, f"its directory {what}")
         recovered, high = self._flushed.get(partition, 0), self._high.get(partition, 0)
+        own = small_files.damaged(folder)
+        everything = everything or bool(own)
         bases = [int(path.stem) for path in found]
         for number, path in enumerate(found):
             last = number == len(found) - 1
@@ -113,6 +121,8 @@ class Data:
                 return Fault(partition, why, found[number + 1])
         if flushed and end is not None and end < high:
             return Fault(partition, f"it ends at offset {end}, and was acknowledged up to {high}")
+        if lost := [*own, *self._lost]:
+            return Fault(partition, f"{lost[0].name} cannot be parsed", intact=True)
         return None
 
     def _new(self, partition: str) -> bool:
@@ -149,22 +159,12 @@ class Data:
         """Return the last leader epoch that the copy knows of, -1 for none. A leader notes its
         epoch before it takes a record, and a log that retention emptied keeps its last epoch.
         """
-        try:
-            path = self.folder / partition / "leader-epoch-checkpoint"
-            return max(
-                (int(line.split()[0]) for line in path.read_text().splitlines()[2:]), default=-1
-            )
-        except (OSError, ValueError, IndexError):
-            return -1
+        noted = small_files.entries(self.folder / partition / small_files.EPOCHS) or []
+        return max((int(epoch) for epoch, _ in noted), default=-1)
 
     def topic_id(self, partition: str) -> str:
         """The id of the copy's topic, as Kafka writes it; "" where it is not noted."""
-        with suppress(OSError):
-            for line in (self.folder / partition / "partition.metadata").read_text().splitlines():
-                name, _, value = line.partition(":")
-                if name == "topic_id":
-                    return value.strip()
-        return ""
+        return small_files.topic_id(self.folder / partition / small_files.METADATA) or ""
 
     def partitions(self) -> list[str]:
         """The copies that are there, by name."""
@@ -181,6 +181,8 @@ class Data:
         """
         # Without this file Kafka checks the end of each log, and cuts what is torn.
         (self.folder / CLEAN).unlink(missing_ok=True)
+        if fault.intact:
+            return f"{fault}: its records are kept"
         if fault.since is None:
             return f"{fault}: what is missing is fetched from its leader"
         name, moved, to = time.strftime(STAMP), 0, aside

@@ -480,3 +480,39 @@ def test_a_registration_from_before_a_power_cut_is_not_in_the_brokers_way(
         assert hosts.starts() == 0
     assert bool(hosts.tree["/brokers/ids/1"]) == bool(hosts.tree["/controller"]) == bool(but)
     assert hosts.tree["/brokers/ids/2"]
+
+
+# --- the small files ---
+
+VOUCHING = (
+    "replication-offset-checkpoint", "meta.properties", "trades-0/leader-epoch-checkpoint",
+    "trades-0/partition.metadata",
+)  # fmt: skip
+OTHERS = (
+    "recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint",
+    "trades-3/partition.metadata",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("content", [bytes(40), b"\xff\xfe", b"0\n2\n"])
+@pytest.mark.parametrize("name", [*VOUCHING, *OTHERS])
+def test_a_small_file_that_would_halt_kafka_is_repaired(
+    name: str, content: bytes, hosts: Hosts, clock: Clock
+) -> None:
+    hosts.tree = tree([1])
+    hosts.tree.put("/cluster/id", {"id": "mine"})
+    (path := hosts.data(1) / name).write_bytes(content)
+    assert hosts.starts() == 0
+    assert path.read_text() == "0\n1\n3 0\n" if "epoch" in name else not path.exists()
+    assert (hosts.data(1) / "trades-0" / f"{0:020}.log").stat().st_size == 10 * SIZE
+
+
+@pytest.mark.parametrize("name", VOUCHING)
+def test_a_replica_with_a_damaged_small_file_lets_the_others_lead(
+    name: str, hosts: Hosts, clock: Clock
+) -> None:
+    hosts.tree = tree([1, 2], alive=(2,))
+    hosts.tree.put("/cluster/id", {"id": "mine"})
+    (hosts.data(1) / name).write_bytes(bytes(40))
+    assert hosts.starts() == 1
+    assert (hosts.data(1) / name).read_bytes() == bytes(40), "the next gate must see it too"

@@ -322,10 +322,13 @@ def test_a_broker_says_of_all_its_copies_which_leaders_they_knew(
     """A log that retention emptied keeps the epoch of the last leader alone."""
     segment(folder, 900, 0, "old-7")
     (folder / "old-7" / "leader-epoch-checkpoint").write_text("0\n2\n4 0\n6 900\n")
-    (folder / "old-7" / "partition.metadata").write_text("version: 0\ntopic_id: an id\n")
+    (folder / "old-7" / "partition.metadata").write_text(
+        "version: 0\ntopic_id: an-id-of-22-characters\n"
+    )
     assert run(argparse.Namespace(data=folder, partitions=[])) == 0
     found = json.loads(capsys.readouterr().out)
     assert found["old-7"] == {
-        "epoch": -1, "end": 900, "high": 0, "fault": "", "noted": 6, "topic_id": "an id",
+        "epoch": -1, "end": 900, "high": 0, "fault": "", "noted": 6,
+        "topic_id": "an-id-of-22-characters",
     }  # fmt: skip
     assert (found["trades-0"]["end"], found["trades-0"]["noted"]) == (150, -1)
