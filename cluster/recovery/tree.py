@@ -20,6 +20,13 @@ TOPICS, SETTINGS, CLUSTER = "/brokers/topics/", "/config/topics/", "/cluster/id"
 PRODUCERS = "/latest_producer_id_block"
 BLOCK = 1000  # producer ids that a broker takes at once
 LEAST = 3  # replicas of a partition, if neither the backup nor the inventory says how many
+# Transient nodes: registrations, pending requests and notifications. A new ensemble numbers its
+# notifications from 0, and a broker that has seen an old one skips every lower number.
+MOMENTS = (
+    "/zookeeper", "/brokers/ids", "/controller", "/controller_epoch", "/admin", "/config/changes",
+    "/isr_change_notification", "/log_dir_event_notification", "/standfast/gates",
+    "/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes",
+)  # fmt: skip
 # How Kafka makes its own topics.
 OWN = {
     "__consumer_offsets": {
@@ -67,21 +74,24 @@ def restored(
     named = {path.removeprefix(TOPICS) for path in before if path.startswith(TOPICS)}
     left_out = sorted(named - found.keys())
     gone = {f"{folder}{topic}" for topic in left_out for folder in (TOPICS, SETTINGS)}
-    nodes = {path: of for path, of in before.items() if path not in {*gone, CLUSTER}}
+    transient = tuple(f"{path}/" for path in (*MOMENTS, CLUSTER))  # older backups have some
+    nodes = {p: of for p, of in before.items() if not (p in gone or f"{p}/".startswith(transient))}
+    empty = {broker for broker, mine in copies.items() if not mine}
     doubtful: Places = {}
     unknown = []
     for topic, of in sorted(found.items()):
         plan = before.get(f"{TOPICS}{topic}", {}).get("partitions", {})
+        leaving = before.get(f"{TOPICS}{topic}", {}).get("removing_replicas", {})
         partitions = {}
         for number in range(max(of) + 1):
             there = of.get(number, {})
-            planned = [n for n in plan.get(str(number), []) if n in copies]
-            wanted = replication.get(topic, LEAST)
+            listed = [n for n in plan.get(str(number), []) if n not in leaving.get(str(number), [])]
+            planned = [n for n in listed if n in copies]
+            wanted = replication.get(topic) or len(listed) or max(LEAST, min(map(len, of.values())))
             replicas = _replicas(number, there, planned, sorted(copies), wanted)
             partitions[str(number)] = replicas
             nodes[f"{TOPICS}{topic}/partitions/{number}/state"] = _state(there, replicas)
-            whole = [copy for copy in there.values() if not copy.fault]
-            if len(whole) < len(replicas):
+            if _doubtful(there, {*planned, *there, *empty}, len(replicas)):
                 doubtful.setdefault(topic, []).append(number)
         ids = [c.topic_id for one in of.values() for c in one.values() if c.topic_id]
         nodes[f"{TOPICS}{topic}"] = {
@@ -103,22 +113,34 @@ def restored(
 
 def _replicas(
     number: int,
-    holders: Collection[int],
+    holders: Mapping[int, Copy],
     planned: Sequence[int],
     brokers: Sequence[int],
     wanted: int,
 ) -> list[int]:
     """Return a partition's replicas, the preferred leader first. Replicas that moved since the
     backup stay where they are; a planned one that is missing is filled anew. Without a plan the
-    i-th broker leads partition i, if it has a replica.
+    i-th broker leads partition i. Of more folders than `wanted` the most complete are kept.
     """
-    if planned and set(holders) <= set(planned):
-        return list(planned)
     first = number % len(brokers)
-    order = [*planned, *brokers[first:], *brokers[:first]]
-    found = [n for n in dict.fromkeys(order) if n in holders]
-    more = [n for n in dict.fromkeys(order) if n not in holders]
-    return [*found, *more[: max(0, wanted - len(found))]]
+    order = list(dict.fromkeys([*planned, *brokers[first:], *brokers[:first]]))
+    best = sorted(
+        (n for n in order if n in holders),
+        key=lambda n: (not holders[n].fault, _rank(holders[n])),
+        reverse=True,
+    )
+    kept = [*best, *(n for n in order if n not in holders)][:wanted]
+    return [n for n in order if n in kept]
+
+
+def _doubtful(there: Mapping[int, Copy], possible: Collection[int], wanted: int) -> bool:
+    """Whether a replica may be lost. If one of the `possible` holders has no intact replica, a
+    folder of an older leader epoch does not stand in for it: it may be left over from a move.
+    """
+    epochs = [_rank(copy)[0] for copy in there.values() if not copy.fault]
+    if len(epochs) < wanted:
+        return True
+    return len(epochs) < len(possible) and epochs.count(max(epochs)) < wanted
 
 
 def _state(there: Mapping[int, Copy], replicas: Sequence[int]) -> Nodes:

@@ -8,6 +8,7 @@ broker sees half a tree, and the command can be interrupted anywhere and run aga
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -19,6 +20,7 @@ import connect
 import tasks
 from asking import ask
 from cluster.files.layout import (
+    DATA,
     INITIALIZE,
     META,
     MYID,
@@ -29,8 +31,9 @@ from cluster.files.layout import (
     ZOOKEEPER,
 )
 from cluster.health import servers as health
-from cluster.model import Cluster
+from cluster.model import Cluster, Stage
 from cluster.observed.snapshot import snapshot
+from cluster.recovery.access import with_access
 from cluster.recovery.ensemble import Refused
 from cluster.recovery.partitions import Copy
 from cluster.recovery.tree import CLUSTER, Tree, restored
@@ -62,6 +65,11 @@ HOLDS = sh(
     f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
     "! -name snapshot.0 2>/dev/null | head -n 1"
 )
+# What a machine has: the id of its broker's cluster, and whether Standfast is installed.
+HAS = sh(
+    f"{{ grep -aE '^cluster.id=[A-Za-z0-9_-]+$' {META} 2>/dev/null; true; }}",
+    f"{{ [ -e {SETS}/probe/staged ] || echo bare; }}",
+)
 
 
 def main(file: str, yes: bool) -> int:
@@ -82,15 +90,16 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
     serving = _serving(cluster)
     if refused := refusal(cluster, serving):
         ensemble.refuse("restore", refused)
+    number = identify(cluster, before)
+    if isinstance(number, Refused):
+        ensemble.refuse("restore", number)
+    passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
     question = "Stop every broker, and let ZooKeeper begin anew?"
     if not tasks.may(cluster, yes, "restore", question):
         connect.die("restore: nothing was changed")
     _everywhere(cluster, cluster.hosts, STOP, STOPPED)
     console.print("the brokers are stopped, and their disks are read")
-    number, copies = disks(cluster)
-    if before and before[CLUSTER]["id"] != number:
-        why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
-        ensemble.refuse("restore", Refused(why, "fab restore with a backup of this cluster"))
+    copies = _copies(cluster)
     settings = {name: topic_values(cluster, topic) for name, topic in cluster.all_topics.items()}
     replication = {name: topic.replication for name, topic in cluster.all_topics.items()}
     made = restored(before, copies, settings, replication, time.time())
@@ -106,7 +115,10 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
         )
     servers = ensemble.serving(cluster)
     owner = subject(cluster.name, "kafka") if cluster.tls else ""
-    tree.write(servers, made.nodes, owner)
+    nodes = with_access(made.nodes, cluster, passwords, os.urandom(24))
+    tree.write(servers, {"/consumers": "", **nodes}, owner)
+    if cluster.stage == Stage.SECURE:  # a new ensemble's top nodes are open to everybody
+        tree.hand_over(servers, owner)
     tree.write(servers, {CLUSTER: {"version": "1", "id": number}}, owner)
     console.print("ZooKeeper has its tree again: the brokers may start")
     return _start(cluster, console)
@@ -144,20 +156,44 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
     return None
 
 
-def disks(cluster: Cluster) -> tuple[str, dict[int, dict[str, Copy]]]:
-    """Return the cluster id on the brokers' disks, and their replicas by id. Raises OSError."""
-    line = f"if [ -e {META} ]; then grep ^cluster.id= {META}; standfast copies; fi"
-    found, ids = {}, {}
-    for name, answer in _everywhere(cluster, cluster.hosts, tool(line), READ).items():
-        first, _, rest = answer.partition("\n")
-        if first:
-            ids[name] = first.partition("=")[2].strip()
-        copies = json.loads(rest or "{}")
-        found[cluster.hosts[name].broker_id] = {n: Copy(**copy) for n, copy in copies.items()}
+def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
+    """Return the cluster id on the brokers' disks, or why the machines and the backup's tree do not
+    fit together. Changes nothing. Raises OSError.
+    """
+    has = {n: of.split() for n, of in _everywhere(cluster, cluster.present, HAS, STOPPED).items()}
+    if bare := [name for name, words in has.items() if "bare" in words]:
+        then = f"fab replace {','.join(bare)}; then fab restore again"
+        return Refused(f"nothing of Standfast is on {listed(bare)}", then)
+    ids = {
+        name: of[0].partition("=")[2] for name, of in has.items() if of and name in cluster.hosts
+    }
+    if not ids:
+        then = "fab status; where the brokers' disks are not mounted, mount them"
+        return Refused("no broker's data name a cluster", then)
     if len(set(ids.values())) != 1:
         said = ", ".join(f"{name}: {of}" for name, of in ids.items())
-        raise OSError(f"the brokers' data are not of one cluster ({said or 'there are none'})")
-    return next(iter(ids.values())), found
+        then = f"on the host with foreign data, stop Kafka and move {DATA} away; then fab restore"
+        return Refused(f"the brokers' data are not of one cluster ({said})", then)
+    number = next(iter(ids.values()))
+    if before and before[CLUSTER]["id"] != number:
+        why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
+        return Refused(why, "fab restore with a backup of this cluster, or fab restore none")
+    return number
+
+
+def disks(cluster: Cluster) -> tuple[str, dict[int, dict[str, Copy]]]:
+    """Return the cluster id on the brokers' disks, and their replicas by id. Raises OSError."""
+    if isinstance(number := identify(cluster, {}), Refused):
+        raise OSError(number.why)
+    return number, _copies(cluster)
+
+
+def _copies(cluster: Cluster) -> dict[int, dict[str, Copy]]:
+    answers = _everywhere(cluster, cluster.hosts, tool("standfast copies"), READ)
+    return {
+        cluster.hosts[name].broker_id: {n: Copy(**copy) for n, copy in json.loads(of).items()}
+        for name, of in answers.items()
+    }
 
 
 def show(console: Console, made: Tree) -> None:
@@ -221,7 +257,7 @@ def _start(cluster: Cluster, console: Console) -> int:
     ensemble.until(lacks, WHOLE, "every copy to be in sync")
     console.print(f"every copy is in sync ({time.monotonic() - began:.0f} s)")
     if cluster.tls:
-        console.print("a deploy lets the applications in again: no disk says what they may do")
+        console.print("ACLs, quotas and passwords are the inventory's; a deploy checks the rest")
         deploy(cluster)
     console.print("next: fab status, and fab audit")
     return 0

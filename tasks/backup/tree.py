@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
+from cluster.recovery.tree import MOMENTS
 from standfast import clients
 from standfast.servers import registered
 
@@ -17,11 +18,6 @@ if TYPE_CHECKING:
 ANSWER = 10.0  # seconds for an answer of ZooKeeper's
 ANY = -1  # whatever version a node has
 MOST, LARGEST = 200, 200_000  # nodes and bytes in a transaction: ZooKeeper's limit is 1 MB
-# Transient nodes: registrations, pending requests, notifications, and changes of in-sync sets.
-MOMENTS = (
-    "/zookeeper", "/brokers/ids", "/controller", "/controller_epoch", "/admin", "/config/changes",
-    "/isr_change_notification", "/log_dir_event_notification", "/standfast/gates",
-)  # fmt: skip
 HIDDEN = ("/config/users", "/config/brokers")  # these hold the passwords' hashes
 
 

@@ -22,6 +22,12 @@ cluster/recovery/tree.py:
     - why: Two leaders never have the same epoch.
       text: max(copy.epoch, copy.noted) for copy
       becomes: copy.epoch for copy
+    - why: A restored notification makes the brokers skip later revocations.
+      text: (*MOMENTS, CLUSTER)
+      becomes: (CLUSTER,)
+    - why: A left-over folder does not stand in for a lost replica.
+      text: return len(epochs) < len(possible) and epochs.count(max(epochs)) < wanted
+      becomes: return False
     - why: A producer's records are not taken for those of one that had its number before.
       text: 'end = int(now * 1000)'
       becomes: 'end = 999'
@@ -33,6 +39,13 @@ consumers/standfast/gate/broker.py:
       text: 'if why := whose.stranger(args.data, seen.cluster):'
       becomes: 'if why := "":'
 
+consumers/standfast/on_disk/copies.py:
+  tests: [standfast/gate/test_broker]
+  without:
+    - why: A replica with a damaged small file does not lead while another is in sync.
+      text: 'if lost := [*own, *self._lost]:'
+      becomes: 'if lost := []:'
+
 tasks/backup/restore.py:
   tests: [tasks/backup/test_restore]
   without:
@@ -43,5 +56,14 @@ tasks/backup/restore.py:
       text: 'if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:'
       becomes: 'if silent := []:'
     - why: The brokers may start only once all of the tree is there.
-      text: tree.write(servers, made.nodes, owner)
+      text: 'tree.write(servers, {"/consumers": "", **nodes}, owner)'
       becomes: pass
+    - why: The disks of two clusters are not merged into one.
+      text: 'if len(set(ids.values())) != 1:'
+      becomes: 'if False:'
+    - why: Another cluster's backup is refused before a broker is stopped.
+      text: 'if before and before[CLUSTER]["id"] != number:'
+      becomes: 'if False:'
+    - why: A restore brings back no old password and no revoked key.
+      text: with_access(made.nodes, cluster, passwords, os.urandom(24))
+      becomes: made.nodes

@@ -133,7 +133,7 @@ def test_copies_that_moved_since_the_backup_stay_where_they_are() -> None:
     assert replicas(COPY, COPY, COPY, None, before=planned(3, 1, 2)) == [3, 1, 2]
     assert replicas(COPY, None, COPY, None, before=planned(3, 1, 2)) == [3, 1, 2]
     assert replicas(COPY, None, COPY, COPY, before=planned(3, 1, 2)) == [3, 1, 4]
-    assert replicas(COPY, None, COPY) == [1, 3, 2], "an empty broker is filled"
+    assert replicas(COPY, None, COPY) == [1, 2, 3], "an empty broker is filled"
 
 
 def test_without_a_backup_the_leaders_are_spread_as_a_deploy_wants_them() -> None:
@@ -183,3 +183,18 @@ def test_no_producer_gets_a_number_that_was_given() -> None:
     first = made(COPY).nodes["/latest_producer_id_block"]
     later = restored({}, {1: {}}, {}, {}, NOW + 60).nodes["/latest_producer_id_block"]
     assert int(later["block_start"]) > int(first["block_end"]) > 10**12
+
+
+@pytest.mark.parametrize("before", [{}, planned(1, 2, 3), planned(2, 3, 4)])
+def test_a_left_over_folder_is_no_replica(before: dict[str, Any]) -> None:
+    stale = replace(COPY, epoch=1, noted=1)
+    tree = made(stale, COPY, COPY, COPY, before=before)
+    assert tree.nodes["/brokers/topics/trades"]["partitions"] == {"0": [2, 3, 4]}
+    assert tree.doubtful == {}
+    assert made(stale, COPY, COPY, None, before=before).doubtful == {"trades": [0]}
+
+
+@pytest.mark.parametrize("folder", ["/kafka-acl-changes", "/kafka-acl-extended-changes"])
+def test_an_older_backups_notifications_are_left_out(folder: str) -> None:
+    old = {folder: "", f"{folder}/acl_changes_0000000007": "Topic:trades"}
+    assert not old.keys() & made(COPY, before=planned(1) | old).nodes.keys()

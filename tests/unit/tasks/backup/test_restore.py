@@ -13,7 +13,7 @@ import pytest
 from rich.console import Console
 
 import connect
-from cluster.model import Cluster
+from cluster.model import Cluster, Security
 from cluster.recovery.tree import CLUSTER
 from tasks.backup import restore, tree
 from tasks.recovery import ensemble
@@ -34,6 +34,7 @@ class Machines:
         self.silent = ""
         self.nodes: dict[str, Any] = {}
         self.id = "mine"
+        self.has: dict[str, str] = {}
         self.copies = {"trades-0": COPY}
 
     def run(self, _: Cluster, name: str, command: str, seconds: float = 30) -> str:
@@ -41,8 +42,10 @@ class Machines:
             raise OSError(f"{name}: does not answer")
         if command == restore.HOLDS:
             return self.holding.get(name, "")
+        if command == restore.HAS:
+            return self.has.get(name, f"cluster.id={self.id}\n")
         if "standfast copies" in command:
-            return f"cluster.id={self.id}\n{json.dumps(self.copies)}\n"
+            return json.dumps(self.copies)
         words = {restore.STOP: "stop", "initialize": "begin", "start": "start"}
         self.done += [what for word, what in words.items() if word in command][:1]
         return ""
@@ -69,6 +72,8 @@ def machines(monkeypatch: pytest.MonkeyPatch) -> Machines:
     monkeypatch.setattr(ensemble, "serves", found.serves)
     monkeypatch.setattr(ensemble, "until", lambda *_: None)
     monkeypatch.setattr(tree, "write", found.write)
+    monkeypatch.setattr(tree, "hand_over", lambda *_: None)
+    monkeypatch.setattr(restore, "deploy", lambda *_: None)
     return found
 
 
@@ -135,7 +140,28 @@ def test_a_backup_of_another_cluster_is_refused(
 ) -> None:
     machines.id = "another"
     assert "the backup is of cluster mine, the brokers' data of another" in refused(capsys)
-    assert set(machines.done) == {"stop"}
+    assert machines.done == []
+
+
+@pytest.mark.parametrize(
+    ("has", "said"),
+    [("cluster.id=other", "are not of one cluster"), ("bare", "next: fab replace kafka3;")],
+)
+def test_a_foreign_disk_or_a_bare_machine_is_refused_before_a_broker_is_stopped(
+    has: str, said: str, machines: Machines, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machines.has = {"kafka3": has}
+    assert said in refused(capsys)
+    assert machines.done == []
+
+
+def test_rights_and_passwords_are_the_inventorys(machines: Machines, tmp_path: Path) -> None:
+    old = {"/config/users/gone": {"config": {}}, "/kafka-acl/Topic/gone": {"acls": []}}
+    security = Security(tmp_path, revoked=("feed",))
+    cluster = replace(LAB, security=security)
+    assert restore._restore(cluster, Console(file=io.StringIO()), BEFORE | old, True) == 0
+    assert not old.keys() & machines.nodes.keys()
+    assert machines.nodes["/kafka-acl/Topic/*"]["acls"][0]["permissionType"] == "Deny"
 
 
 def test_what_only_a_damaged_copy_had_is_given_up_by_an_operator_alone(
