@@ -9,14 +9,21 @@ import pytest
 
 import connect
 from cluster.files.layout import SNAPSHOTS, TRANSACTIONS
+from cluster.inventory.load import load
 from cluster.model import Cluster
 from cluster.roll.commands import sh
+from cluster.security import identities
+from connect import authority
 from drills.fab import Done, Running, fab
 from drills.ground import Ground
 from drills.judge.log import in_log
+from standfast import clients
 from standfast.feed.ledger import read_ledger
+from tasks.deploy import deploy
 from tests.drills.own_topic import send, topic
-from tests.lab.conftest import Figure, everywhere
+from tests.lab.conftest import Figure, everywhere, inventory_with
+from tests.servers.security.conftest import sent
+from tests.verify import enforced
 
 pytestmark = pytest.mark.drill
 DESTROY = sh(
@@ -76,3 +83,28 @@ def test_without_a_backup_the_disks_say_all_that_matters(whole: Ground, cluster:
             running.says(word, 120)
             running.kill()
     went_well(fab(cluster.path, "restore", "none"))
+
+
+def test_a_key_that_is_revoked_after_a_restore_writes_through_no_broker(
+    cluster: Cluster, deployed: object, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The backup is taken while the notifications of the new application's ACLs are there."""
+    file = str(tmp_path / "backup.tar.gz")
+    assert cluster.security
+    own = {"applications": {"billing": {"writes": ["trades"], "reads": ["trades"]}}}
+    added = load(inventory_with(cluster, tmp_path, **own))
+    deploy(added)
+    key = tmp_path / "key"
+    authority.write(key, authority.of(added).files(identities.application(added, "billing")))
+    went_well(fab(added.path, "backup", f"--to={file}"))
+    destroy(added)
+    went_well(fab(added.path, "restore", file))
+    security = {"authority": str(cluster.security.authority), "revoked": ["billing"]}
+    revoked = load(inventory_with(cluster, tmp_path, **own, security=security))
+    deploy(revoked)
+    rules = enforced.ask(revoked)
+    assert [f for name in revoked.hosts for f in enforced.findings(revoked, name, rules)] == []
+    monkeypatch.setenv(clients.IDENTITY, str(key))
+    for host in cluster.hosts:
+        alone = clients.producer({"acks": "all"}, [cluster.brokers[host]])
+        assert sent(cluster, "trades", by=alone) == "TOPIC_AUTHORIZATION_FAILED"

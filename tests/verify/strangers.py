@@ -90,12 +90,13 @@ def _place(address: str) -> tuple[str, int]:
     return host, int(port)
 
 
-def kept_out(cluster: Cluster, name: str, password: str) -> str:
+def kept_out(cluster: Cluster, name: str, password: str, only: str = "") -> str:
     """Why the brokers do not let an application in that shows this password, as librdkafka calls
-    it; "" where they do.
+    it; "" where they do. `only` names the one host whose broker is asked.
     """
     port = cluster.ports.kafka_passwords
-    brokers = [f"{host.address}:{port}" for host in cluster.there(cluster.hosts).values()]
+    hosts = [cluster.hosts[only]] if only else cluster.there(cluster.hosts).values()
+    brokers = [f"{host.address}:{port}" for host in hosts]
     told: list[KafkaError] = []
     admin = clients.admin(
         brokers, security_protocol="sasl_ssl", sasl_mechanism="SCRAM-SHA-512",

@@ -12,6 +12,7 @@ from cluster.health.finding import Finding
 from cluster.renewal.certificates import due
 from cluster.security.identities import SERVERS, of_machine
 from connect import authority
+from tests.verify import enforced
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold
 from tests.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
@@ -71,9 +72,20 @@ def test_nobody_is_let_in_without_a_certificate(
     )
 
 
-def test_an_application_is_let_in_with_its_password(application: str) -> None:
+def test_an_application_is_let_in_with_its_password(application: str, broker: str) -> None:
     """{application} let in with its password"""
     cluster = connect.cluster()
-    why = kept_out(cluster, application, cluster.passwords()[application])
+    why = kept_out(cluster, application, cluster.passwords()[application], broker)
     next_ = "make deploy, then fab roll"
     hold([Finding(f"application {application}", "let in", why, next_)] if why else [])
+
+
+@pytest.fixture(scope="module")
+def rules() -> enforced.Rules:
+    """The ACLs of each broker, asked of all at once."""
+    return enforced.ask(connect.cluster())
+
+
+def test_every_broker_enforces_the_access_rules(rules: enforced.Rules, enforcer: str) -> None:
+    """enforces the access rules"""
+    hold(enforced.findings(connect.cluster(), enforcer, rules))

@@ -4,14 +4,19 @@ whatever no ACL allows.
 
 from __future__ import annotations
 
+import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
+
+from standfast.servers.answer import Answer, complain
+from standfast.servers.questions import kafka_answer
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from confluent_kafka.admin import AdminClient
 
+DESCRIBE, ANY, LITERAL, ALLOW = 29, 1, 3, 3  # the protocol's numbers
 NOT = "not "  # prefix of a forbidden operation; a denial overrides any grant
 ALIKE = "…"  # at a name's end: all names with this prefix
 
@@ -46,6 +51,30 @@ def there(admin: AdminClient, seconds: float) -> list[Grant]:
         AclOperation.ANY, AclPermissionType.ANY,
     )  # fmt: skip
     return sorted(map(_read, admin.describe_acls(every, request_timeout=seconds).result(seconds)))
+
+
+def enforced(broker: str, seconds: float) -> list[Grant]:
+    """Return the ACLs in the cache of the broker at "host:port", which are those that it enforces.
+    librdkafka cannot choose whom it asks. Raises OSError.
+    """
+    from confluent_kafka.admin import AclOperation
+
+    kinds = {2: "topic", 3: "group", 4: "broker", 5: "transactional_id"}
+    operations = {one.value: one.name.lower() for one in AclOperation}
+    every = struct.pack(">bhbhhbb", ANY, -1, ANY, -1, -1, ANY, ANY)
+    read = Answer(kafka_answer(broker, DESCRIBE, 1, every, seconds))
+    read.skip(4)  # how long it was throttled
+    complain(read.number("h"), read.text())
+    found = []
+    for _ in range(read.number("i")):
+        kind, name = kinds.get(read.number("b"), "unknown"), read.text()
+        name += "" if read.number("b") == LITERAL else ALIKE
+        for _ in range(read.number("i")):
+            who, host = read.text(), read.text()
+            operation = operations.get(read.number("b"), "unknown")
+            operation = operation if read.number("b") == ALLOW else f"{NOT}{operation}"
+            found.append(Grant(who if host == "*" else f"{who} from {host}", kind, name, operation))
+    return sorted(found)
 
 
 def give(admin: AdminClient, grants: Iterable[Grant], seconds: float) -> None:
