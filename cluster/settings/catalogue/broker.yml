@@ -333,6 +333,12 @@ sections:
         when: passwords
         owned: applications.NAME.password_file
         reason: The brokers look each user up in ZooKeeper, where none but they and the operator may read it.
+      - name: connections.max.reauth.ms
+        value: "600000"
+        when: passwords
+        reason: >-
+          An open session must show its password again every ten minutes, so a changed password
+          ends it within that time. By default a session is never asked again.
 
 # Checked when an inventory sets them, though Standfast leaves them to Kafka's defaults.
 also_checked:
