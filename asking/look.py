@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import Any
 
 SETS = Path("/etc/standfast")
+UNITS = Path("/etc/systemd/system")
 JOURNAL = Path("/var/lib/standfast/roll.jsonl")
 LAST_STAND = "/run/standfast/guardian/last-stand.json"
 ENSEMBLE = "/etc/standfast/ensemble/record.json"
@@ -221,6 +222,17 @@ def listeners() -> list[dict[str, Any]]:
     return found
 
 
+def peers(ports: set[int]) -> list[tuple[str, int]]:
+    """(address, port) for each other machine that is connected to one of these `ports`."""
+    found = set()
+    for line in said("ss", "-Htn", "state", "established").splitlines():
+        (here, _, port), (there, _, _) = (end.rpartition(":") for end in line.split()[2:4])
+        address = re.sub(r"%.*|[][]|::ffff:", "", there)
+        if int(port) in ports and there != here and not address.startswith("127."):
+            found.add((address, int(port)))
+    return sorted(found)
+
+
 def sysctls(names: Iterable[str]) -> dict[str, Any]:
     """Kernel settings, and whether they can be written here."""
     paths = {name: "/proc/sys/" + name.replace(".", "/") for name in names}
@@ -298,6 +310,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
     shown = units(asked["units"], asked["properties"])
     running = processes(shown)
     bounds = re.search(r"^CapBnd:\s*(\S+)", text("/proc/1/status"), re.M)
+    listening = listeners()
     container = said("systemd-detect-virt", "--container")
     return {
         "container": "" if container == "none" else container,
@@ -312,7 +325,9 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "processes": running,
         "folders": folders(asked["folders"]),
         "disks": disks(asked["disks"]),
-        "listeners": listeners(),
+        "listeners": listening,
+        "peers": peers({one["port"] for one in listening}),
+        "consumer_units": sorted(p.name for p in UNITS.glob("consumer-*") if p.is_symlink()),
         "whole": [path for path in asked["archives"] if Path(path, ".whole").exists()],
         "sysctl": sysctls(asked["sysctl"]),
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),

@@ -312,6 +312,8 @@ class MachineSeen:
     # The certificates of each identity, by the file's name.
     identities: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     firewall: FirewallSeen | None = None  # None where the inventory has none
+    peers: tuple[tuple[str, int], ...] = ()  # who is connected from elsewhere, and to which port
+    consumer_units: tuple[str, ...] = ()  # those installed, also where the inventory lacks them
 
     def set_of(self, service: str) -> SetSeen:
         """The sets of a service; an empty SetSeen where the machine has none."""
