@@ -29,6 +29,14 @@ BY_FILE = {  # how each server takes a secret that is not in its settings
     "broker": "; keep it in a file on the machines, and write ${file:PATH:KEY} (config.providers)",
     "zookeeper": "; keep it in a file on the machines, and name that (…passwordPath)",
 }
+BITS = {"short": 16, "long": 64, "kb": 64}  # Java's types; every other whole number has 32
+LISTENER = re.compile(r"listener\.name\.[^.]+\.(?:[^.]+\.(?=sasl\.|connections\.max\.reauth))?")
+# Who is trusted, and as whom. Ciphers, protocol versions and revocation checks are the site's.
+SECURITY = re.compile(
+    r"(?i)(?!.*(cipher|protocols|\.crl|\.ocsp|curves|sigalgs|timeout|ssl\.(quorum\.)?protocol$))"
+    r"((zookeeper\.|enable\.)?(ssl|sasl)\.|security\.|principal\.builder|delegation\.token\."
+    r"|control\.plane\.|client\.quota\.callback\.class|authProvider\.|quorum\.auth\.)"
+)
 SHORT = 8  # choices that fit into a message
 
 
@@ -68,7 +76,11 @@ def wrong_value(kind: str, name: str, value: str) -> str | None:
         pattern, what = (WHOLE_NUMBER, "whole ") if type_ in WHOLE else (NUMBER, "")
         if not pattern.fullmatch(value):
             return f"must be a {what}number, is {shown(value)}"
-        return _out_of_range(valid, value)
+        most = 2 ** (BITS.get(type_, 32) - 1) - 1
+        if not (wrong_range := _out_of_range(valid, value)) and type_ in WHOLE:
+            fits = -most - 1 <= int(value) <= most
+            return None if fits else f"must be within {most} of 0 (its type's limit), is {value}"
+        return wrong_range
     choice = CHOICE.fullmatch(valid)
     if choice is None:
         return None
@@ -82,6 +94,12 @@ def wrong_value(kind: str, name: str, value: str) -> str | None:
     which = f"one of {', '.join(choices)}" if len(choices) <= SHORT else "a known value"
     hint = did_you_mean(wrong, choices) if len(choices) > SHORT else ""
     return f"must be {which}; is {shown(value)}{hint}"
+
+
+def unprefixed(kind: str, name: str) -> str:
+    """Return the setting that `name` sets: a broker's may have a listener's prefix."""
+    prefix = LISTENER.match(name) if kind == "broker" else None
+    return name[prefix.end() :] if prefix else name
 
 
 def update_mode(name: str) -> str:

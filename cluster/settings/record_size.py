@@ -32,4 +32,6 @@ def limit(cluster: Cluster, topic: str, behind: frozenset[str] = frozenset()) ->
         name for c in cluster.collectors.values() if c.dead_letter == topic for name in c.topics
     }
     behind |= {topic}
-    return max([usual, *(limit(cluster, name, behind) + ROOM for name in read - behind)])
+    return max(
+        [usual, *(min(limit(cluster, name, behind) + ROOM, 2**31 - 1) for name in read - behind)]
+    )
