@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -11,6 +12,7 @@ from cluster.model import Cluster, Firewall, Monitor, PostgresqlSink
 SSH = 22
 LOOPBACK = "127.0.0.1"
 FAMILIES = {4: "ip", 6: "ip6"}  # as nftables calls them
+RULE = re.compile(r"saddr \{ (.+) \} (tcp|udp) dport \{ (.+) \} accept")
 
 
 @dataclass(frozen=True)
@@ -104,6 +106,14 @@ def _also(wall: Firewall) -> list[Entrance]:
 def ssh_ports(cluster: Cluster, wall: Firewall) -> tuple[int, ...]:
     """Where sshd listens, as the inventory says."""
     return wall.ssh_ports or (cluster.ssh.port or SSH,)
+
+
+def in_rules(text: str) -> list[Entrance]:
+    """Read the entrances back from a rendered firewall.nft."""
+    return [
+        Entrance("", tuple(networks.split(", ")), tuple(map(int, ports.split(", "))), protocol)
+        for networks, protocol, ports in RULE.findall(text)
+    ]
 
 
 def admitted(found: Iterable[Entrance], address: str, port: int) -> bool:

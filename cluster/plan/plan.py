@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime
 from difflib import unified_diff
@@ -14,7 +14,8 @@ from cluster.health.servers import strangers
 from cluster.model import Cluster
 from cluster.observed.look_at import WALL
 from cluster.observed.seen import BARE, Snapshot, texts
-from cluster.plan import last_stand, occupied, upgrade
+from cluster.plan import consent, last_stand, occupied, upgrade
+from cluster.plan.deployed import LIST, Topics, removed
 from cluster.plan.fold import Told, folded
 from cluster.plan.refused import Refusal, refusals
 from cluster.plan.steps import Change, Step, sentence, steps
@@ -29,7 +30,7 @@ from cluster.settings.protocol import PROTOCOL
 from cluster.words import listed
 
 Sets = Mapping[str, Sequence[FileSet]]
-Topics = Sequence[Mapping[str, Any]]  # as `standfast topics --check` prints them
+LISTED = "the list of topics and rights; what changes in Kafka is under Topics"
 CONTEXT = 4  # lines around a change: a setting's reason stands above it
 
 
@@ -64,6 +65,7 @@ class Plan:
     refused: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     unasked: Mapping[str, str] = field(default_factory=dict)
+    allow: tuple[str, ...] = ()  # the names that ALLOW must have for this deploy
 
     @property
     def deploys(self) -> bool:
@@ -78,25 +80,49 @@ class Plan:
         return 2 if self.deploys or self.steps else 0
 
 
-def plan(cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics) -> Plan:
+def plan(
+    cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics, allowed: Collection[str] = ()
+) -> Plan:
     """Make the plan. `topics` is how the cluster's topics differ from the inventory's."""
     staged = {n: any(s.staged for s in m.sets.values()) for n, m in seen.machines.items()}
     bare = [n for n in sets if not staged.get(n, seen.unasked.get(n) != BARE)]
+    unset = [
+        {"topic": name, "kind": "unset", "what": what, "found": of.own[what], "expected": ""}
+        for name, what in removed(cluster, seen.machines)
+        if (of := seen.topics.topics.get(name)) and what in of.own
+    ]
+    topics = [*topics, *unset]
+    risky = consent.needed(cluster, sets, seen.machines, topics)
     refused = (
         *last_stand.refusals(cluster, seen),
         *occupied.refusals(cluster, sets, seen.machines),
         *refusals(cluster, sets, seen.machines, topics),
+        *(one for one in risky if one.allow not in allowed),
     )
     rolled = steps(cluster, sets, seen)
     return Plan(
         install=tuple(bare),
         files=tuple(_files(sets, seen, bare)),
         mends=tuple(_mends(cluster, sets, seen, bare)),
-        topics=tuple(_topic(cluster, change) for change in topics if change["kind"] != "refused"),
+        topics=(
+            *(
+                _topic(cluster, c)
+                for c in topics
+                if c["kind"] not in ("refused", "broker", "grant")
+            ),
+            *_grants(topics),
+        ),
+        allow=tuple(one.allow for one in risky),
         steps=tuple(rolled),
         refused=refused,
         notes=(
+            *(
+                f"allowed by ALLOW={r.allow}: {r.what}: {r.why}"
+                for r in risky
+                if r.allow in allowed
+            ),
             *_strangers(cluster, seen),
+            *_left_over(cluster, seen),
             *_undeclared(cluster, seen),
             *_upgrade(seen, rolled),
             *_waiting(cluster, seen, rolled),
@@ -119,6 +145,8 @@ def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
                 # Only a secret's digest is known.
                 same = old.get(name) == wanted.digests.get(name)
                 lines = [] if same else [SECRET]
+            elif (service, name) == ("topics", LIST):  # its tables are too alike for a line diff
+                lines = [] if old.get(name) == wanted.files.get(name) else [LISTED]
             else:
                 before, now = old.get(name, ""), wanted.files.get(name, "")
                 diff = unified_diff(before.splitlines(), now.splitlines(), n=CONTEXT, lineterm="")
@@ -170,8 +198,9 @@ def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
     topic, what, old, new = (change[key] for key in ("topic", "what", "found", "expected"))
     if change["kind"] == "create":
         return Change(f"{topic}: to be created with {new}")
-    if change["kind"] == "grant":
-        return Change(f"{topic}: {what}: to be {new}")
+    if change["kind"] == "unset":
+        why = "The inventory no longer sets it."
+        return Change(f"{topic}: {what}: {old} -> the brokers' default", why, setting=what, old=old)
     if change["kind"] == "password":
         return Change(f"{topic}: its password is set")
     if change["kind"] == "quota":
@@ -182,6 +211,33 @@ def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
     why = next((sentence(row.reason) for row in rows if row.name == what), "")
     shown = f"{topic}: {what}: {old or 'not set on the topic'} -> {new}"
     return Change(shown, why, setting=what, old=old, new=new)
+
+
+def _grants(topics: Topics) -> list[Change]:
+    """Return one row for each principal that gets ACLs."""
+    rights: dict[tuple[str, str], list[str]] = {}
+    for change in topics:
+        if change["kind"] == "grant":
+            operation, _, who = change["what"].partition(" for ")
+            verb = "grants" if change["expected"] == "allowed" else "denies"
+            rights.setdefault((verb, who), []).append(f"{operation} on {change['topic']}")
+    return [Change(f"{verb} {who}: {listed(of)}") for (verb, who), of in rights.items()]
+
+
+def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return notes on the topics and consumers that exist, and that the inventory lacks."""
+    found = [
+        f"topic {name} is not in the inventory: it keeps its records and settings"
+        for name in sorted(seen.topics.topics.keys() - cluster.all_topics.keys())
+        if not name.startswith("__")
+    ]
+    return found + [
+        f"{host}: {unit} is not in the inventory, and stays; to end it: systemctl stop {unit}, "
+        f"then systemctl disable {unit}"
+        for host, machine in seen.machines.items()
+        for unit in machine.consumer_units
+        if unit not in cluster.units(host).values()
+    ]
 
 
 def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:

@@ -32,7 +32,7 @@ DEFAULTED = ("offsets.topic.num.partitions", "transaction.state.log.num.partitio
 @dataclass(frozen=True)
 class Refusal(Told):
     """One change that is refused: `what` is the inventory's key or the setting, `old` is in use on
-    `hosts`.
+    `hosts`. `allow` is the name by which ALLOW lets it through, or "" if nothing does.
     """
 
     what: str
@@ -40,6 +40,7 @@ class Refusal(Told):
     new: str
     why: str
     instead: str
+    allow: str = ""
 
     def __str__(self) -> str:
         return f"{self.what}: {self.old} -> {self.new}: {self.why}; {self.instead}"

@@ -2,28 +2,57 @@
 
 from __future__ import annotations
 
+import json
+import shlex
 from collections.abc import Iterator
 
-from pyinfra import host
-from pyinfra.api import operation
+from pyinfra import host, inventory, logger
+from pyinfra.api import FunctionCommand, StringCommand, operation
+from pyinfra.api.host import Host
+from pyinfra.api.state import State
 
+import roles
 from cluster.files.layout import TOPICS
 from cluster.files.render import FileSet
+from cluster.plan import consent
+from cluster.plan.deployed import removed
+from connect import allow, cluster
 from roles.sets.facts import read
 from roles.topics.facts import differences
 
+ANSWER = 120  # seconds for brokers that have just started to describe the topics
+
 
 @operation()
-def apply(tool: str, wanted: FileSet) -> Iterator[str]:
-    """Create missing topics, alter settings, add partitions, and give applications their rights.
+def apply(tool: str, wanted: FileSet) -> Iterator[str | FunctionCommand]:
+    """Create missing topics, alter settings, remove those that the inventory dropped, add
+    partitions, and give applications their rights.
 
     What cannot be changed so fails with a sentence. Nobody can see which password Kafka has, so all
     passwords are set whenever the files are new.
     """
-    seen = read(host)
-    here = seen.sets.get(wanted.service) if seen else None
+    machines = {one.name: seen for one in inventory.get_group("kafka") if (seen := read(one))}
+    here = machines[host.name].sets.get(wanted.service) if host.name in machines else None
     known = not wanted.secrets or (here and here.current == wanted.fingerprint)
-    if known and differences(host) == "[]":
+    unset = [word for pair in removed(cluster(), machines) for word in ("--unset", *pair)]
+    if known and not unset and differences(host) == "[]":
         host.noop("the topics are as listed")
         return
-    yield f"{tool} topics {TOPICS} --apply"
+    command = shlex.join([tool, "topics", TOPICS, *unset])
+    yield FunctionCommand(consented, (command, machines), {})
+    yield f"{command} --apply"
+
+
+def consented(state: State, host: Host, command: str, machines: consent.Machines) -> bool:
+    """Whether ALLOW covers what `command --apply` would delete. The check at the deploy's start is
+    not enough: Kafka may have been down then, or this host bare.
+    """
+    silent = f"Kafka did not describe the topics within {ANSWER} s: fab status"
+    ask = roles.until(f"{command} --check 2>/dev/null | grep .", ANSWER, silent)
+    answered, output = host.run_shell_command(StringCommand(ask), _sudo=True)
+    if not answered:
+        logger.error(f"[{host.name}] {output.stderr}")
+        return False
+    if text := allow.missing(consent.of_topics(cluster(), machines, json.loads(output.stdout))):
+        logger.error(f"[{host.name}] refused, and no topic was changed:{text}")
+    return not text

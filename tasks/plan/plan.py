@@ -15,7 +15,7 @@ not set is null):
      "restarts": [ROW],                                    only a restart makes it live
      "applied":  [ROW],                                    the roll applies it to what runs
      "links":    [ROW],                                    comments alone: no process is touched
-     "refused": [{"hosts", "what", "old", "new", "why", "instead"}],
+     "refused": [{"hosts", "what", "old", "new", "why", "instead", "allow"}],
      "notes":   ["broker 9 …"],                            left alone, but worth to know
      "unasked": {"kafka3": "why it could not be asked"}}
 
@@ -41,9 +41,11 @@ from cluster.files.render import FileSet
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import snapshot
+from cluster.plan.deployed import Topics
 from cluster.plan.last_stand import STANDS
-from cluster.plan.plan import Plan, Topics, plan
+from cluster.plan.plan import Plan, plan
 from cluster.plan.steps import Change, Step
+from connect import allow
 from tasks import console, rendered
 from tasks.plan import try_clients
 from tasks.plan.topics import differences
@@ -68,7 +70,7 @@ def main(as_json: bool) -> int:
     except SystemExit:  # the error is printed; exit 2 would mean that there is something to do
         return 1
     seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
-    found = plan(cluster, sets, seen, topics(sets, seen))
+    found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
     if as_json:
         print(json.dumps(as_object(cluster, found), indent=2))
     else:
@@ -82,7 +84,7 @@ def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
     """
     if seen.served("kafka") and (seen.topics.complaint or seen.topics.unset):
         return []
-    found = differences((s for of in sets.values() for s in of), seen.topics)
+    found = differences((s for of in sets.values() for s in of), seen.topics, brokers=True)
     return [asdict(change) for change in found]
 
 
@@ -90,12 +92,15 @@ def following(found: Plan) -> str:
     """Return the command to type next, or "" if there is nothing to do."""
     if any(refusal.what in STANDS for refusal in found.refused):
         return "fab status: it says who comes back next, and how"
+    deploy = allow.command(found.allow) if found.allow else "make deploy"
+    if found.refused and all(refusal.allow for refusal in found.refused):
+        return f"put back what is refused; or, if you mean it: {deploy}"
     if found.refused:
         return "put back what is refused, then fab plan"
     if found.unasked:
         return "mend what could not be asked, then fab plan"
     if found.deploys:
-        return "make deploy, then fab roll" if found.steps else "make deploy"
+        return f"{deploy}, then fab roll" if found.steps else deploy
     return "fab roll" if found.steps else ""
 
 
@@ -186,7 +191,8 @@ def show(found: Plan, out: Console) -> None:
     for what in sheet.section("Could not be asked: so this is no plan", found.unasked, "bold red"):
         sheet.line(f"{what}: {found.unasked[what]}")
     word = following(found)
-    sheet.title(f"next: {word}" if word else NOTHING)
+    out.print()
+    out.print(Text(f"next: {word}" if word else NOTHING, "bold"), soft_wrap=True)  # to be copied
 
 
 def _show_deploy(sheet: _Sheet, found: Plan) -> None:

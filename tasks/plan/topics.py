@@ -11,9 +11,11 @@ from standfast.servers.quotas import Quota
 from standfast.topics import plan
 
 
-def differences(sets: Iterable[FileSet], seen: TopicsSeen) -> list[plan.Change]:
+def differences(
+    sets: Iterable[FileSet], seen: TopicsSeen, brokers: bool = False
+) -> list[plan.Change]:
     """Return the changes that the topics and the applications' ACLs, quotas and passwords need.
-    `sets` must include a broker's.
+    `sets` must include a broker's. With `brokers`, unlisted brokers that hold replicas count too.
     """
     listed = next(s.files["topics.toml"] for s in sets if s.service == "topics")
     actual = {
@@ -24,4 +26,5 @@ def differences(sets: Iterable[FileSet], seen: TopicsSeen) -> list[plan.Change]:
     denied = plan.not_allowed(wanted.grants, [Grant(*grant) for grant in seen.grants])
     limited = plan.not_limited(wanted.quotas, [Quota(*k, n) for k, n in seen.quotas.items()])
     unknown = plan.not_known(wanted.passwords, seen.passwords)
-    return [*plan.differences(wanted, actual), *denied, *limited, *unknown]
+    strays = plan.unlisted_brokers(wanted, actual) if brokers else []
+    return [*plan.differences(wanted, actual), *denied, *limited, *unknown, *strays]

@@ -35,12 +35,15 @@ from standfast.topics.plan import (
     PARTITIONS,
     REFUSED,
     SETTING,
+    UNSET,
     Actual,
     Change,
     Desired,
     assignment,
     differences,
     read,
+    unlisted_brokers,
+    unsetting,
 )
 from standfast.topics.rights import AT_ONCE
 
@@ -76,20 +79,25 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--check", action="store_true", help="print the differences as JSON")
     group.add_argument("--apply", action="store_true", help="make the differences good")
     parser.add_argument("--deadline", type=float, default=60.0, metavar="SECONDS")
+    parser.add_argument(
+        "--unset", nargs=2, action="append", default=[], metavar=("TOPIC", "SETTING"),
+        help="remove a setting that the file does not have from a topic; may be repeated",
+    )  # fmt: skip
 
 
 def run(args: argparse.Namespace) -> int:
     """Return 0, or 2 if --check finds differences. Raises Failure: refused, or no answer."""
-    desired = read(args.config)
+    desired = unsetting(read(args.config), getattr(args, "unset", ()))
     admin = clients.admin(desired.bootstrap)
     size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)
     end = time.monotonic() + args.deadline + EACH * size
     first = 0 if args.check else end  # a deploy checks before it starts the brokers
-    changes = differences(desired, answer(lambda: look(admin, desired), first))
+    actual = answer(lambda: look(admin, desired), first)
+    changes = differences(desired, actual)
     denied = answer(lambda: rights.differences(admin, desired), first)
     every = [*changes, *denied]
     if args.check:
-        _print(every)
+        _print([*every, *unlisted_brokers(desired, actual)])
     for change in every:
         print(f"standfast: {change.sentence}", file=sys.stderr)
     refused = [change for change in changes if change.kind == REFUSED]
@@ -150,10 +158,9 @@ def apply(admin: AdminClient, desired: Desired, changes: Iterable[Change]) -> No
             created.append(NewTopic(topic.name, topic.partitions, config=settings_now, **options))
         elif change.kind == PARTITIONS:
             grown.append(NewPartitions(topic.name, topic.partitions, **options))
-        elif change.kind == SETTING:
-            entry = ConfigEntry(
-                change.what, change.expected, incremental_operation=AlterConfigOpType.SET
-            )
+        elif change.kind in (SETTING, UNSET):
+            how = AlterConfigOpType.SET if change.kind == SETTING else AlterConfigOpType.DELETE
+            entry = ConfigEntry(change.what, change.expected, incremental_operation=how)
             settings.setdefault(topic.name, []).append(entry)
     if created:
         for name, future in admin.create_topics(created, request_timeout=PATIENCE).items():

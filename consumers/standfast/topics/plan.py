@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from standfast import textfile
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 
 CREATE, PARTITIONS, SETTING, REFUSED = "create", "partitions", "setting", "refused"
 GRANT, QUOTA, PASSWORD = "grant", "quota", "password"
+UNSET, BROKER = "unset", "broker"
 # Why a difference is refused, and what to do instead.
 FEWER = ("partitions cannot be taken away", "state what it has, or make a new topic")
 ELSEWHERE = (
@@ -27,7 +29,8 @@ ELSEWHERE = (
 @dataclass(frozen=True)
 class Topic:
     """A topic as it should be. With `leaders_by_broker`, the i-th partition's preferred leader is
-    the i-th broker, so that a record to each partition passes through each broker.
+    the i-th broker, so that a record to each partition passes through each broker. `unset` names
+    the settings that it must not have.
     """
 
     name: str
@@ -35,6 +38,7 @@ class Topic:
     replication: int
     leaders_by_broker: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
+    unset: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -67,8 +71,9 @@ class Actual:
 class Change:
     """One difference between the list and the cluster.
 
-    `kind`: create, partitions, setting, refused (it cannot be altered), grant, quota or password.
-    `topic`: for a grant a topic or a group; for a quota or a password, who has it.
+    `kind`: create, partitions, setting, unset, refused (it cannot be altered), grant, quota,
+    password, or broker (one that holds replicas and is not listed; nothing is done about it).
+    `topic`: for a grant a topic or a group; for a quota or a password, who has it; a broker's id.
     `what` names what differs, in `partition`, or in the whole topic where that is None.
     `why` says why it matters, `instead` what to do; both may be "".
     """
@@ -94,6 +99,10 @@ class Change:
             return f"topic {self.topic} does not exist: to be created with {self.expected}"
         if self.kind == GRANT:
             return f"{self.topic}: {self.what} is not {self.expected} yet"
+        if self.kind == UNSET:
+            return f"topic {self.topic}: {self.what} should not be set, is {self.found}"
+        if self.kind == BROKER:
+            return f"broker {self.topic} is not listed, and holds {self.found} replicas"
         if self.kind == PASSWORD:
             return f"{self.topic} has no password yet"
         if self.kind == QUOTA:
@@ -130,7 +139,7 @@ def differences(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
     """What the cluster's topics lack, in the file's order. Pure.
 
     A setting counts only where it is set on the topic itself: a default of the brokers with the
-    same value may change. Settings that the file does not name are left alone.
+    same value may change. Other settings are left alone, unless the topic's `unset` names them.
     """
     changes: list[Change] = []
     for topic in desired.topics:
@@ -144,7 +153,31 @@ def differences(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
             is_now = found.settings.get(name)
             if is_now is None or normal(is_now) != normal(value):
                 changes.append(Change(topic.name, SETTING, name, value, is_now))
+        changes += [
+            Change(topic.name, UNSET, name, "", found.settings[name])
+            for name in topic.unset
+            if name in found.settings and name not in topic.settings
+        ]
     return changes
+
+
+def unsetting(desired: Desired, settings: Collection[tuple[str, str]]) -> Desired:
+    """Return `desired` with these (topic, setting) pairs to be removed."""
+    topics = (
+        replace(topic, unset=(*topic.unset, *(name for of, name in settings if of == topic.name)))
+        for topic in desired.topics
+    )
+    return replace(desired, topics=tuple(topics))
+
+
+def unlisted_brokers(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
+    """Return a Change for each broker that holds replicas and that the list lacks. Pure."""
+    held = Counter(n for topic in actual.values() for of in topic.replicas for n in of)
+    return [
+        Change(str(number), BROKER, "replicas", "0", str(count))
+        for number, count in sorted(held.items())
+        if number not in desired.brokers
+    ]
 
 
 def not_allowed(wanted: Iterable[Grant], there: Iterable[Grant]) -> list[Change]:
