@@ -27,7 +27,7 @@ from cluster.plan.refused import refusals
 from cluster.plan.steps import Step, steps
 from connect import cluster, moving, ssh
 from connect.inventory import SECURING
-from roles import identity
+from roles import consent, identity
 from roles.archives.facts import Unpacked
 from roles.base.facts import HostsFile, KindOf, Packages
 from roles.sets.facts import read
@@ -97,6 +97,7 @@ def refuse() -> None:
     if found:
         lines = "".join(f"\n  {one}" for one in found)
         raise DeployError(f"refused, and no host was changed:{lines}\n  fab plan shows all of it")
+    consent.require(cluster(), sets, machines, asked.result())
 
 
 def report() -> None:

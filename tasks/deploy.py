@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import connect
 from cluster.model import Cluster
+from connect import allow
 
 PART = "STANDFAST_PART"
 
@@ -56,6 +58,8 @@ def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part:
     limit = [word for name in names for word in ("--limit", name)]
     command = [*program, "inventory/hosts.py", "deploy.py", "-y", *limit]
     environment = {**os.environ, "INVENTORY": str(cluster.path), PART: part}
+    if "restore" not in sys.argv:  # a restore cannot be repeated once it deploys
+        environment[allow.RETRY] = shlex.join(["fab", *sys.argv[1:]])
     if voters:
         environment[connect.VOTERS] = voters
     done = subprocess.run(
