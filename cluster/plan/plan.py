@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import astuple, dataclass, field
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from difflib import unified_diff
 from typing import Any
 
 from cluster.files.changes import SECRET
 from cluster.files.render import FileSet
-from cluster.health.servers import strangers
 from cluster.model import Cluster
 from cluster.observed.look_at import WALL
 from cluster.observed.seen import BARE, Snapshot, texts
-from cluster.plan import consent, last_stand, occupied, upgrade
+from cluster.plan import consent, last_stand, left_alone, occupied, upgrade
 from cluster.plan.deployed import LIST, Topics, removed
 from cluster.plan.fold import Told, folded
 from cluster.plan.refused import Refusal, refusals
@@ -22,9 +21,7 @@ from cluster.plan.steps import Change, Step, sentence, steps
 from cluster.renewal.certificates import authorities, due
 from cluster.roll.due import not_staged
 from cluster.roll.without import held_back
-from cluster.security.grants import DENIED, grants
 from cluster.security.identities import of_machine
-from cluster.security.quotas import quotas
 from cluster.settings import values as settings
 from cluster.settings.protocol import PROTOCOL
 from cluster.words import listed
@@ -121,9 +118,7 @@ def plan(
                 for r in risky
                 if r.allow in allowed
             ),
-            *_strangers(cluster, seen),
-            *_left_over(cluster, seen),
-            *_undeclared(cluster, seen),
+            *left_alone.notes(cluster, seen),
             *_upgrade(seen, rolled),
             *_waiting(cluster, seen, rolled),
         ),
@@ -222,59 +217,6 @@ def _grants(topics: Topics) -> list[Change]:
             verb = "grants" if change["expected"] == "allowed" else "denies"
             rights.setdefault((verb, who), []).append(f"{operation} on {change['topic']}")
     return [Change(f"{verb} {who}: {listed(of)}") for (verb, who), of in rights.items()]
-
-
-def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return notes on the topics and consumers that exist, and that the inventory lacks."""
-    found = [
-        f"topic {name} is not in the inventory: it keeps its records and settings"
-        for name in sorted(seen.topics.topics.keys() - cluster.all_topics.keys())
-        if not name.startswith("__")
-    ]
-    return found + [
-        f"{host}: {unit} is not in the inventory, and stays; to end it: systemctl stop {unit}, "
-        f"then systemctl disable {unit}"
-        for host, machine in seen.machines.items()
-        for unit in machine.consumer_units
-        if unit not in cluster.units(host).values()
-    ]
-
-
-def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:
-    return [
-        f"broker {number} ({at}) is registered, and the inventory has no such host: it is left "
-        "alone, and keeps its replicas; name it, or move them (kafka-reassign-partitions.sh) and "
-        "stop it"
-        for number, at in strangers(cluster, seen.registry).items()
-    ]
-
-
-def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return notes on the ACLs, quotas and passwords that no inventory entry asks for. Revoked
-    names are skipped: they are denied everything anyway.
-    """
-    wanted = grants(cluster)
-    allowed = {astuple(grant) for grant in wanted}
-    denied = {grant.principal for grant in wanted if grant.operation == DENIED}
-    limited = {(quota.principal, quota.what) for quota in quotas(cluster)}
-    found = [
-        (f"{who} may {operation} the {kind} {name}", "kafka-acls.sh --remove")
-        for who, kind, name, operation in sorted(seen.topics.grants - allowed)
-        if who not in denied
-    ]
-    found += [
-        (f"{who} has a quota, {what} {most}", "kafka-configs.sh --delete-config")
-        for (who, what), most in sorted(seen.topics.quotas.items())
-        if (who, what) not in limited and who not in denied
-    ]
-    found += [
-        (f"{who} has a password", "kafka-configs.sh --delete-config")
-        for who in sorted(seen.topics.passwords - cluster.password_files.keys())
-    ]
-    return [
-        f"{what}, and no entry says so: it is left alone; {tool} takes it away"
-        for what, tool in found
-    ]
 
 
 def _upgrade(seen: Snapshot, rolled: Sequence[Step]) -> list[str]:
