@@ -301,12 +301,12 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
         here = SimpleNamespace(sets={"topics": SetSeen(current=current)})
         monkeypatch.setattr(topics, "read", lambda _, here=here: here)
         first = SimpleNamespace(name="kafka1", noop=lambda _: None)
-    monkeypatch.setattr(topics, "host", first)
-    monkeypatch.setattr(topics, "inventory", SimpleNamespace(get_group=lambda _: [first]))
-    monkeypatch.setattr(topics, "cluster", lambda: None)
-    monkeypatch.setattr(topics, "removed", lambda *_: [])
-    # The check for consent, then the change.
-    assert len(list(topics.apply._inner("/opt/x/standfast", files))) == 2 * done
+        monkeypatch.setattr(topics, "host", first)
+        monkeypatch.setattr(topics, "inventory", SimpleNamespace(get_group=lambda _: [first]))
+        monkeypatch.setattr(topics, "cluster", lambda: None)
+        monkeypatch.setattr(topics, "removed", lambda *_: [])
+        # The check for consent, then the change.
+        assert len(list(topics.apply._inner("/opt/x/standfast", files))) == 2 * done
 
 
 def test_the_topics_are_judged_before_they_are_staged_however_many(tmp_path: Path) -> None:
