@@ -290,7 +290,11 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
     """Nobody sees whether Kafka has the same."""
     own = "passwords.toml"
     wanted = FileSet("topics", None, "root", {own: "b"}, secrets=frozenset({own}))
-    monkeypatch.setattr(topics, "host", SimpleNamespace(noop=lambda _: None))
+    first = SimpleNamespace(name="kafka1", noop=lambda _: None)
+    monkeypatch.setattr(topics, "host", first)
+    monkeypatch.setattr(topics, "inventory", SimpleNamespace(get_group=lambda _: [first]))
+    monkeypatch.setattr(topics, "cluster", lambda: None)
+    monkeypatch.setattr(topics, "removed", lambda *_: [])
     monkeypatch.setattr(topics, "differences", lambda _: "[]")
     for current, files, done in (
         (None, wanted, 1),
@@ -300,11 +304,6 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
     ):
         here = SimpleNamespace(sets={"topics": SetSeen(current=current)})
         monkeypatch.setattr(topics, "read", lambda _, here=here: here)
-        first = SimpleNamespace(name="kafka1", noop=lambda _: None)
-        monkeypatch.setattr(topics, "host", first)
-        monkeypatch.setattr(topics, "inventory", SimpleNamespace(get_group=lambda _: [first]))
-        monkeypatch.setattr(topics, "cluster", lambda: None)
-        monkeypatch.setattr(topics, "removed", lambda *_: [])
         # The check for consent, then the change.
         assert len(list(topics.apply._inner("/opt/x/standfast", files))) == 2 * done
 
