@@ -4,6 +4,8 @@ The lock depends on no service of the cluster, because a roll may have to cure t
 holder sends a heartbeat every few seconds. A machine that hears none releases the lock, so a dead
 controller or network leaves no lock behind. Each machine's system log says who held the lock, what
 for, and with which revision.
+
+A prompt can stay open for hours, so each one ends with `confirm`.
 """
 
 from __future__ import annotations
@@ -40,13 +42,29 @@ if ! flock -n 9; then echo "held $(cat {RUN}/roll.holder 2>/dev/null)"; exit 1; 
 printf '%s\\n' "$1" > {RUN}/roll.holder; echo {LOCKED}
 say() {{ logger -t standfast -p authpriv.notice -- "$1" 2>/dev/null; }}
 say "begins: $1, as $SUDO_USER, revision $2"
-while read -r -t {SILENCE} _; do :; done
+while read -r -t {SILENCE} asked; do [ -z "$asked" ] || echo {LOCKED}; done
 exec 9>&-; say "ends: $1"
 """
 
 
 class Held(Exception):
-    """Somebody else holds the lock: one sentence that says who, and what for."""
+    """The lock cannot be had: one sentence that says who holds it and what for, or why not."""
+
+
+_entered: list[Lock] = []  # the locks that this process is inside
+
+
+def confirm(task: str) -> None:
+    """After a prompt: exit with 1 unless this process has held its lock, if it has one, all along.
+    Otherwise another command may have changed the cluster, and the answer was given to a stale
+    question.
+    """
+    for lock in _entered:
+        if not lock.unbroken():
+            connect.die(
+                f"{task}: the lock was lost while the question was open, so the answer is not "
+                "acted on\nnext: run the same command again"
+            )
 
 
 @contextmanager
@@ -92,9 +110,9 @@ def announce(cluster: Cluster, doing: str) -> None:
 
 
 class Lock:
-    """The lock on every machine that answers. Raises Held if somebody else has it. `doing` is its
-    purpose: "a roll". `lost` is called if this process stalled so long that the machines released
-    the lock; it serves holders that do not call `keep` before each step.
+    """The lock on every machine that answers. Raises Held if somebody else has it, or no machine
+    answers. `doing` is its purpose: "a roll". `lost` is called if this process stalled so long that
+    the machines released the lock; it serves holders that do not call `keep` before each step.
     """
 
     def __init__(
@@ -107,6 +125,7 @@ class Lock:
         self._lost = lost
         self._cluster, self._machines, self._doing = cluster, list(machines), doing
         self._channels: dict[str, Channel] = {}
+        self._why: dict[str, str] = {}  # by machine, why it could not be locked
         self._end = threading.Event()
         self._beating = threading.Thread(target=self._beat, daemon=True)
 
@@ -118,9 +137,11 @@ class Lock:
             raise
         self._beating.start()
         os.environ[HELD] = self._doing
+        _entered.append(self)
         return self
 
     def __exit__(self, *_: object) -> None:
+        _entered.remove(self)
         os.environ.pop(HELD, None)
         self._end.set()
         self._release()
@@ -135,6 +156,23 @@ class Lock:
         while left and not any(map(self._has, self._machines)):
             self._take(left.pop(0))
         connect.each(left, self._take)
+        if self._machines and not any(map(self._has, self._machines)):
+            why = self._why.get(self._machines[0], "its session ended")
+            raise Held(f"no machine could be locked ({why})\nnext: fab status")
+
+    def unbroken(self) -> bool:
+        """Whether a machine answers that it still holds the lock. One is enough: any other command
+        would have been refused there. A session can look open long after it ended, hence the
+        round trip.
+        """
+
+        def holds(name: str) -> bool:
+            with suppress(OSError, EOFError):
+                self._channels[name].sendall(b"?\n")
+                return _line(self._channels[name], name) == LOCKED
+            return False
+
+        return any(connect.each(list(self._channels), holds).values())
 
     def _has(self, name: str) -> bool:
         channel = self._channels.get(name)
@@ -142,8 +180,10 @@ class Lock:
 
     def _take(self, name: str) -> None:
         self._channels.pop(name, None)
-        with suppress(OSError):
+        try:
             self._channels[name] = _lock(self._cluster, name, self._doing)
+        except OSError as error:
+            self._why[name] = str(error)
 
     def _beat(self) -> None:
         last = time.time()  # the wall clock runs on while a laptop sleeps
@@ -169,14 +209,18 @@ def _lock(cluster: Cluster, name: str, doing: str) -> Channel:
     channel.exec_command(
         f"sudo -n bash -c {shlex.quote(SCRIPT)} lock {holder} {shlex.quote(revision())}"
     )
+    word, _, holder = _line(channel, name).partition(" ")
+    if word == LOCKED:
+        return channel
+    channel.close()
+    raise Held(f"{holder or 'somebody'} is at work, says {name}")
+
+
+def _line(channel: Channel, name: str) -> str:
     answer = b""
     while b"\n" not in answer:
         chunk = channel.recv(4096)
         if not chunk:
             raise OSError(f"{name}: the lock's session ended")
         answer += chunk
-    word, _, holder = answer.decode("utf-8", "replace").strip().partition(" ")
-    if word == LOCKED:
-        return channel
-    channel.close()
-    raise Held(f"{holder or 'somebody'} is at work, says {name}")
+    return answer.decode("utf-8", "replace").strip()

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from rich.table import Table
 
 import connect
 from asking import ask
+from cluster.files.render import FileSet
 from cluster.health import servers as health
+from cluster.health.finding import Finding
 from cluster.maintenance.needs import aside
 from cluster.model import Cluster
 from cluster.observed.snapshot import snapshot
@@ -33,11 +35,8 @@ def main(yes: bool) -> int:
     try:
         with Lock(cluster, cluster.present, "a prune"):
             wrong = old(cluster, cluster.there(cluster.managed))
-            seen = snapshot(ask.everything(cluster, sets, ("machines", "voters", "topics")))
-            wrong |= {name: f"{name}: {why}" for name, why in seen.unasked.items()}
-            there = {name: found for name, m in seen.machines.items() if (found := aside(m))}
-            # While any replica is missing, data put aside may hold a record's last copy.
-            ill = [*health.ensemble(cluster, seen.voters), *gates.replicas(cluster, seen.topics)]
+            there, ill, unasked = _look(cluster, sets)
+            wrong |= {name: f"{name}: {why}" for name, why in unasked.items()}
             if not there:
                 print("nothing more to remove")
             elif cluster.without:
@@ -45,6 +44,11 @@ def main(yes: bool) -> int:
             elif ill:
                 wrong["aside"] = f"what was put aside stays while the cluster is ill: {ill[0]}"
             elif _agreed(there, yes):
+                if not yes and _look(cluster, sets)[:2] != (there, []):
+                    connect.die(
+                        "prune: the cluster changed while the question was open, so what was put "
+                        "aside stays\nnext: fab prune"
+                    )
                 wrong |= _remove(cluster, {name: list(paths) for name, paths in there.items()})
     except Held as error:
         connect.die(f"prune: {error}")
@@ -53,6 +57,19 @@ def main(yes: bool) -> int:
     if wrong:
         connect.die("\n".join(f"prune: {why}" for why in wrong.values()))
     return 0
+
+
+def _look(
+    cluster: Cluster, sets: Mapping[str, Sequence[FileSet]]
+) -> tuple[dict[str, dict[str, int]], list[Finding], Mapping[str, str]]:
+    """Return the data put aside (bytes, by machine and folder), the findings that forbid its
+    removal, and why machines could not be asked.
+    """
+    seen = snapshot(ask.everything(cluster, sets, ("machines", "voters", "topics")))
+    there = {name: found for name, m in seen.machines.items() if (found := aside(m))}
+    # While any replica is missing, data put aside may hold a record's last copy.
+    ill = [*health.ensemble(cluster, seen.voters), *gates.replicas(cluster, seen.topics)]
+    return there, ill, seen.unasked
 
 
 def old(cluster: Cluster, names: Iterable[str]) -> dict[str, str]:

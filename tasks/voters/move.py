@@ -57,6 +57,12 @@ def main(dry: bool, yes: bool) -> int:
         if not tasks.may(cluster, yes, "move-voter", "Go on?"):
             return 1
         with Lock(everybody, everybody.nodes, "a move of voters") as lock:
+            # The question may have been open for long, and without the lock.
+            if look(cluster) != running:
+                why = "the voters changed since the steps were shown"
+                ensemble.refuse("move-voter", Refused(why, "fab move-voter"))
+            if refused := refusal(cluster, everybody, running):
+                ensemble.refuse("move-voter", refused)
             return Move(cluster, console, everybody, names, lock).run()
 
 

@@ -183,8 +183,8 @@ tasks/lock.py:
       text: if ! flock -n 9; then
       becomes: if false; then
     - why: A controller that died leaves no lock behind.
-      text: 'while read -r -t {SILENCE} _; do :; done'
-      becomes: 'while read -r _; do :; done'
+      text: read -r -t {SILENCE} asked
+      becomes: read -r asked
     - why: A roll that lives keeps its lock.
       text: self._beating.start()
       becomes: pass
