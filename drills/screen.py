@@ -29,7 +29,7 @@ class Screen:
     def __init__(self, console: Console | None = None) -> None:
         # Without a terminal there is no width to keep to: do not wrap a log's lines.
         self.console = console or Console(
-            highlight=False, width=None if sys.stdout.isatty() else WIDE
+            highlight=False, markup=False, emoji=False, width=None if sys.stdout.isatty() else WIDE
         )
         self.began = time.monotonic()
         # What is written from two threads at once ends up in the middle of the live view.
@@ -60,11 +60,11 @@ class Screen:
         began = time.monotonic()
         if not self.live:
             self.say(f"{what} …")
-        with self.console.status(f"{what} …") if self.live else nullcontext() as status:
+        with self.console.status(Text(f"{what} …")) if self.live else nullcontext() as status:
 
             def at(detail: str) -> None:
                 if self.live and status is not None:
-                    status.update(f"{what}: {detail[: self.console.width - len(what) - 8]}")
+                    status.update(Text(f"{what}: {detail[: self.console.width - len(what) - 8]}"))
                 else:
                     self.say(f"  {detail}")
 

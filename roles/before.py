@@ -68,7 +68,9 @@ def _answered(read: Callable[[], str], prompt: object = "") -> str:
     """Replace input(), which pyinfra prompts with and which would block the lock's heartbeat."""
     print(prompt, end="", flush=True)
     select.select([sys.stdin], [], [])  # gevent's select lets the heartbeat run
-    return read()
+    answer = read()
+    lock.confirm("deploy")
+    return answer
 
 
 def look() -> None:

@@ -73,8 +73,11 @@ def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
 
 
 def console() -> Console:
-    """Return the console for a task's output: stdout, as wide as the terminal."""
-    return Console(highlight=False, width=None if sys.stdout.isatty() else WIDE)
+    """Return the console for a task's output: stdout, as wide as the terminal. It prints text as
+    it is, "row[price]" and ":id:" too; colour comes from `style=` and `Text`.
+    """
+    width = None if sys.stdout.isatty() else WIDE
+    return Console(highlight=False, markup=False, emoji=False, width=width)
 
 
 @contextmanager
@@ -106,9 +109,13 @@ def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes")
 
 
 def _answer(task: str, prompt: str, instead: str) -> list[str]:
+    from tasks import lock  # late: it imports this module
+
     if not sys.stdin.isatty():
         connect.die(f"{task}: nobody can be asked here: {instead}", code=2)
     try:
-        return input(prompt).replace(",", " ").split()
+        words = input(prompt).replace(",", " ").split()
     except EOFError:  # Ctrl-D
         return []
+    lock.confirm(task)
+    return words
