@@ -5,7 +5,8 @@ from __future__ import annotations
 from cluster.roll.commands import sh
 
 LOCKED = 600  # seconds that an unattended upgrade may take
-UPDATE = "apt-get update"
+# Without the option apt only warns of a mirror that it cannot reach, and keeps the old lists.
+UPDATE = "apt-get update --error-on=any"
 # First configure what an interrupted run left half done. Locally changed files are kept.
 UPGRADE = (
     "dpkg --configure -a && DEBIAN_FRONTEND=noninteractive apt-get --yes --with-new-pkgs "

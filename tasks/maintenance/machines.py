@@ -142,7 +142,10 @@ class Patches(Machines):
         update = sh(commands.unlocked(commands.UPDATE))
         for name, said in run_on(self.cluster, self.names, update, INSTALL).items():
             if isinstance(said, OSError):
-                connect.die(f"patch: {name} does not know what is new: {said}")
+                connect.die(
+                    f"patch: {name} does not know what is new: {said}\n"
+                    f"next: fix apt's sources or the way to its mirror there, then {self.again}"
+                )
         return super().run(yes)
 
     def due(self, seen: Snapshot) -> Iterable[Due]:
