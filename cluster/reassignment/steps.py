@@ -3,24 +3,46 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from cluster.health.machines import nearly_full
 from cluster.reassignment.spread import Copies, Move
 from cluster.sizes import show_size
 
-AT_ONCE = 2  # partitions in a step: each has its leader confirmed anew, which delays its records
 BYTES = 10**10  # bytes in a step, unless it has only one partition
+# Partitions in a step, however small: a broker takes the new leader epochs of all in one request,
+# and their records wait meanwhile.
+AT_ONCE = 16
+STEP = 5.0  # seconds that a step takes beside its copying: gate, throttles, the controller's work
 
 
 def step(moves: Iterable[Move]) -> list[Move]:
     """Return the next step's moves: small ones first, and changes of preferred leader last."""
+    return next(_steps(moves), [])
+
+
+def _steps(moves: Iterable[Move]) -> Iterator[list[Move]]:
     found: list[Move] = []
     for move in sorted(moves, key=lambda m: (not m.filled, m.size)):
         if found and (len(found) == AT_ONCE or sum(m.size for m in found) + move.size > BYTES):
-            break
+            yield found
+            found = []
         found.append(move)
-    return found
+    if found:
+        yield found
+
+
+def duration(moves: Iterable[Move], rate: int) -> float:
+    """Estimate the seconds that the moves take. A step lasts as long as its busiest broker needs
+    to fetch, or as a leader to send, at `rate` bytes a second.
+    """
+    seconds = 0.0
+    for some in _steps(moves):
+        sent = Counter[int]()
+        for move in some:
+            sent[move.of.replicas[0]] += move.size
+        seconds += STEP + max([*coming(some).values(), *sent.values()]) / rate
+    return seconds
 
 
 def copied(

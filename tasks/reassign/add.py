@@ -7,6 +7,7 @@ import tasks
 from cluster.reassignment.spread import spread
 from tasks.deploy import deploy
 from tasks.lock import Lock
+from tasks.reassign import guardians
 from tasks.reassign.ending import ending, rate_of
 from tasks.reassign.movement import Movement, planner
 from tasks.reassign.screen import show
@@ -35,8 +36,11 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
         if bare:
             deploy(cluster)  # the other machines get files that name it; nothing restarts
         with Lock(cluster, cluster.present, "an addition") as lock:
+            if guardians.findings(cluster, there.values()):
+                movement.whole()
+                guardians.roll(cluster, lock)  # if it fails, the movement refuses
             movement.run(lock)
     console.print(
-        f"{host} holds its share; the other machines learn of it by a roll\nnext: fab plan"
+        f"{host} holds its share; the other services learn of it by a roll\nnext: fab plan"
     )
     return 0

@@ -1,4 +1,4 @@
-"""Reassign replicas between brokers, a few partitions at a time, until nothing is left to do.
+"""Reassign replicas between brokers, a step at a time, until nothing is left to do.
 
 Each turn asks the cluster where its replicas are and plans anew, so an interrupted run resumes.
 Kafka fills a new replica before it removes an old one. An interruption cancels the reassignments
@@ -30,6 +30,7 @@ from standfast.servers import reassignments
 from standfast.servers.reassignments import Disk, Place
 from standfast.supervision import turns
 from tasks.lock import Lock
+from tasks.reassign import guardians
 from tasks.reassign.throttle import lift, throttled
 from tasks.roll.dynamic import elect_preferred
 from tasks.roll.step import Stopped
@@ -128,7 +129,11 @@ class Movement:
 
     def run(self, lock: Lock) -> None:
         """Finish the reassignments that were begun earlier, then make all planned moves."""
-        columns = (TextColumn("{task.description}"), BarColumn(), TimeRemainingColumn())
+        staying = [h for h in self.cluster.there(self.cluster.hosts).values() if h != self.leaving]
+        if found := guardians.findings(self.cluster, staying):
+            raise Stopped("no replica moves until every guardian knows every broker", found)
+        text = TextColumn("{task.description}", markup=False)
+        columns = (text, BarColumn(), TimeRemainingColumn())
         with Progress(*columns, console=self.console, transient=True) as bar:
             task, done, began = bar.add_task("", total=None), 0, time.monotonic()
             self.finish()

@@ -8,14 +8,14 @@ from rich.console import Console
 from rich.table import Table
 
 from cluster.reassignment.spread import Move
-from cluster.reassignment.steps import coming
+from cluster.reassignment.steps import duration
 from cluster.sizes import show_size
 from cluster.words import listed, ranges
 
 
 def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], rate: int) -> None:
-    """Print the moves, their bytes and their minimum duration. `name` maps a broker id to its host;
-    `rate` is in bytes a second.
+    """Print the moves, their bytes and an estimate of their duration. `name` maps a broker id to
+    its host; `rate` is in bytes a second.
     """
     if not moves:
         console.print("every copy lies where it should")
@@ -36,11 +36,10 @@ def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], ra
     if rows:
         console.print(table)
     copies, size = sum(len(move.filled) for move in moves), sum(move.size for move in moves)
-    seconds = max(coming(moves).values(), default=0) / rate
     led = sum(move.to[0] != move.of.replicas[0] for move in moves)
     console.print(
         f"{copies} copies, {show_size(size)}, at {show_size(rate)}/s for a broker: "
-        f"{_time(seconds)} at least; {led} partitions get another preferred leader"
+        f"about {_time(duration(moves, rate))}; {led} partitions get another preferred leader"
     )
 
 

@@ -10,7 +10,8 @@ it. Each task that copies replicas calls `lift()` at its start and at its end.
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 
@@ -23,6 +24,7 @@ from tasks.roll.dynamic import Declined, alter, alter_topic
 RATE = 32_000_000  # bytes a second that a broker may fetch, and may send, for new replicas
 AGAIN = 3  # attempts to remove a throttle: a controller may have died just now
 PAUSE = 1.0  # seconds between two attempts
+AT_ONCE = 4  # requests in flight: each has a client of its own, which mostly waits to connect
 
 Copied = Mapping[str, Mapping[int, tuple[Collection[int], Collection[int]]]]
 
@@ -34,10 +36,12 @@ def throttled(cluster: Cluster, copied: Copied, rate: int = RATE) -> Iterator[No
     """
     sides = [side for partitions in copied.values() for two in partitions.values() for side in two]
     try:
-        for broker in sorted({broker for side in sides for broker in side}):
-            alter(cluster, broker, dict.fromkeys(RATES, str(rate)))
-        for topic, partitions in copied.items():
-            alter_topic(cluster, topic, limits(partitions))
+        brokers = {broker for side in sides for broker in side}
+        rates = dict.fromkeys(RATES, str(rate))
+        changes = [partial(alter, cluster, broker, rates) for broker in sorted(brokers)]
+        changes += [partial(alter_topic, cluster, t, limits(of)) for t, of in copied.items()]
+        if declined := _together(changes):
+            raise Declined(declined[0])
         yield
     finally:
         lift(cluster)
@@ -54,21 +58,34 @@ def lift(cluster: Cluster) -> list[str]:
 
 
 def _lift(cluster: Cluster) -> list[str]:
-    hosts, topics = cluster.there(cluster.hosts), snapshot.topics(ask.topics(cluster))
-    brokers = {n: snapshot.overrides(ask.overrides(cluster, h.broker_id)) for n, h in hosts.items()}
+    hosts = cluster.there(cluster.hosts)
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        asked = {n: pool.submit(ask.overrides, cluster, h.broker_id) for n, h in hosts.items()}
+        topics = snapshot.topics(ask.topics(cluster))
+    brokers = {name: snapshot.overrides(answer.result()) for name, answer in asked.items()}
     unread = topics.complaint or topics.unset
     why = [f"topics: {unread}"] if unread else []
     why += [f"{name}: {of.complaint}" for name, of in brokers.items() if of.complaint]
     gone = [
-        (partial(alter_topic, cluster, t), names) for t, names in limited_topics(topics).items()
+        partial(alter_topic, cluster, topic, dict.fromkeys(names))
+        for topic, names in limited_topics(topics).items()
     ]
     gone += [
-        (partial(alter, cluster, hosts[name].broker_id), names)
+        partial(alter, cluster, hosts[name].broker_id, dict.fromkeys(names))
         for name, names in limited_brokers(brokers).items()
     ]
-    for take, names in gone:
+    return why + _together(gone)
+
+
+def _together(changes: Iterable[Callable[[], None]]) -> list[str]:
+    """Make the changes in parallel, and return Kafka's reasons for those that it declined."""
+
+    def make(change: Callable[[], None]) -> str:
         try:
-            take(dict.fromkeys(names))
+            change()
         except Declined as error:
-            why.append(str(error))
-    return why
+            return str(error)
+        return ""
+
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        return [why for why in pool.map(make, changes) if why]
