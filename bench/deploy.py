@@ -1,6 +1,6 @@
 """Deploying, against Ansible and the floor: onto bare hosts, once more, and with a change.
 
-    python -m bench.deploy [--rounds 3] [--round-trip 0 20]
+    python -m bench.deploy [--rounds 3] [--round-trip 0 20] [--change]
 
 Each turn has three new hosts. It ends with 1 where Ansible leaves other files or services on them
 than Standfast does, or where a second run changes something.
@@ -35,18 +35,23 @@ def main() -> int:
     """Measure, and publish after each round."""
     parser = contest.parser("deploy", __doc__, rounds=3)
     parser.add_argument("--round-trip", type=int, nargs="+", default=[0, 20], metavar="MS")
+    parser.add_argument(
+        "--change", action="store_true", help="only Standfast and Mitogen; publish only the change"
+    )
     args = parser.parse_args()
     found: dict[str, Rounds] = defaultdict(dict)
     for number in range(args.rounds):
-        for delay in args.round_trip:
+        for delay in [0] if args.change else args.round_trip:
             names = [OURS, ANSIBLE, MITOGEN, FLOOR, *([] if delay else [PLAIN])]
+            names = [OURS, MITOGEN] if args.change else names
             left: list[set[str]] = []
             for name in names[:: -1 if number % 2 else 1]:
                 site = Site(0, tls=name != PLAIN)
                 with site.bare(), far(site, delay / 1000) if delay else nullcontext():
                     turn(site, name, f"-{delay}ms" if delay else "", found, left)
             for what, rounds in found.items():
-                contest.publish(f"deploy-{what}", rounds, against=OURS, paired=False)
+                if what == "change" or not args.change:
+                    contest.publish(f"deploy-{what}", rounds, against=OURS, paired=False)
     return 0
 
 

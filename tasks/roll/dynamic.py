@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 import connect
 from cluster.model import Cluster
@@ -49,16 +49,21 @@ def elect_preferred(cluster: Cluster, topics: TopicsSeen) -> None:
     """Elect the preferred leaders that are in sync and do not lead. Errors are ignored: Kafka does
     the same by itself within leader.imbalance.check.interval.seconds.
     """
-    from confluent_kafka import ElectionType, KafkaException, TopicPartition
-
     astray = [
-        TopicPartition(topic.name, number)
+        (topic.name, number)
         for topic in topics.topics.values()
         for number, p in enumerate(topic.partitions)
         if p.replicas and p.leader != p.replicas[0] and p.replicas[0] in p.isr
     ]
-    if not astray:
-        return
+    if astray:
+        elect(cluster, astray)
+
+
+def elect(cluster: Cluster, partitions: Iterable[tuple[str, int]]) -> None:
+    """As elect_preferred, for these partitions: each a topic and a number."""
+    from confluent_kafka import ElectionType, KafkaException, TopicPartition
+
+    astray = [TopicPartition(topic, number) for topic, number in partitions]
     admin = connect.admin(cluster)
     try:
         # No request_timeout: confluent-kafka 2.16 fails on it with a SystemError.

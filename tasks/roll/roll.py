@@ -89,6 +89,7 @@ class Roll:
         self.count = 0  # steps still to do
         self.interrupted = False
         self.shown: Snapshot | None = None  # the look that the table of steps was made from
+        self.fresh: Snapshot | None = None  # the same, for the first gate, if nobody was asked
 
     # --- the loop ---
 
@@ -113,7 +114,9 @@ class Roll:
             return 0
         self.view.table(steps)
         self.shown = seen
-        if not yes and not self.cluster.is_lab and not agreed(self.task, "Go on?"):
+        if yes or self.cluster.is_lab:
+            self.fresh = seen
+        elif not agreed(self.task, "Go on?"):
             return 1
         began = time.monotonic()
         begins = f"a {self.task} of {len(steps)} begins: {names(steps)}"
@@ -207,7 +210,7 @@ class Roll:
         seconds = min(GATE, self.wait)
         end = time.monotonic() + seconds
         while True:
-            seen = self.look()
+            seen, self.fresh = self.fresh or self.look(), None
             steps = self.order(seen)
             if not steps:
                 return None

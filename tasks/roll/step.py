@@ -24,6 +24,7 @@ from cluster.roll.due import Due
 from standfast import clients
 from tasks.roll.dynamic import Declined, alter, elect_preferred
 from tasks.roll.journal import Journal
+from tasks.roll.rejoin import rejoined
 from tasks.roll.screen import QUICK, View
 
 GONE = 30.0  # seconds without an answer over SSH, after which a host is taken for dead
@@ -89,6 +90,9 @@ class Stepper:
         self.journal.write("step", f"{step.name}: {_doing(step)}{why}", step)
         try:
             step = self.begin(step)
+            if step.kind == "restart" and step.service == "kafka" and not step.down:
+                self.view.at(step, "restarts", self.wait)
+                self.rejoined(step, stopping=True)
             self.settle(step)
         except Unwell as unwell:
             unwell.findings += self.last_words(step, began)
@@ -196,17 +200,22 @@ class Stepper:
                 if own:
                     raise Unwell(f"{step.name} was not well {within}", lacks)
                 raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)
-            time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
-            if own:
+            if own and step.service != "kafka":
                 self.listens(step)
+            elif own and self.rejoined(step):
+                parts = around
+            time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
+
+    def rejoined(self, step: Due, stopping: bool = False) -> bool:
+        """Wait until a restarted broker seems to be back, for as long as `listens` and one look."""
+        return rejoined(self.cluster, step.host, min(self.wait, (KNOCKS + 1) * EVERY), stopping)
 
     def listens(self, step: Due) -> None:
-        """Wait until a starting server has opened its port, for KNOCKS looks' time at most. A
+        """Wait until a starting voter has opened its port, for KNOCKS looks' time at most. A
         connection attempt costs nothing, whereas a look takes CPU from the server.
         """
-        ports, until = self.cluster.ports, time.monotonic() + KNOCKS * EVERY
-        port = {"kafka": ports.kafka, "zookeeper": ports.zookeeper}.get(step.service)
-        while port and time.monotonic() < until:
+        port, until = self.cluster.ports.zookeeper, time.monotonic() + KNOCKS * EVERY
+        while step.service == "zookeeper" and time.monotonic() < until:
             with suppress(OSError):
                 clients.connection(f"{self.cluster.nodes[step.host].address}:{port}", EVERY).close()
                 return
