@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import fcntl
 import os
+import socket
 import subprocess
 import threading
 from pathlib import Path
 
 import pytest
 
-from cluster.maintenance.commands import unlocked
+from cluster.maintenance.commands import UPDATE, unlocked
 
 
 @pytest.fixture
@@ -54,3 +55,13 @@ def test_whatever_else_is_wrong_is_said_at_once(apt: dict[str, str]) -> None:
     done = run(unlocked("apt-get install no-such-package"), apt)
     assert done.returncode == 1
     assert "Unable to locate package no-such-package" in done.stderr
+
+
+def test_a_mirror_that_cannot_be_reached_fails_the_update(apt, tmp_path):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        (tmp_path / "s.list").write_text(f"deb http://127.0.0.1:{closed.getsockname()[1]}/ a b\n")
+        direct = "-o Acquire::Retries=0 -o Acquire::http::Proxy=DIRECT"
+        done = run(unlocked(f"{UPDATE} {direct} -o Dir::Etc::sourcelist={tmp_path}/s.list"), apt)
+    assert done.returncode == 1
+    assert "Failed to fetch" in done.stderr

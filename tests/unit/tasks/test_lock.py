@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import connect
+import tasks
 from cluster.model import Cluster
 from roles import before
 from tasks import lock
@@ -39,6 +40,8 @@ class Session:
 
     def sendall(self, line: bytes) -> None:
         assert self._shell.stdin
+        if self._shell.stdin.closed:
+            raise OSError("Socket is closed")
         self._shell.stdin.write(line)
         self.beats += 1
 
@@ -50,7 +53,8 @@ class Session:
         return self.exit_status_ready()
 
     def close(self) -> None:
-        self._shell.communicate(timeout=20)
+        if not self.closed:
+            self._shell.communicate(timeout=20)
 
 
 LAB = verify_base.lab()
@@ -153,3 +157,21 @@ def test_a_holder_that_stood_still_for_too_long_is_told(monkeypatch: pytest.Monk
     told = threading.Event()
     with Lock(LAB, ["kafka1"], "a deploy", told.set):
         assert told.wait(20)
+
+
+def test_no_lock_on_any_machine_is_no_lock(monkeypatch):
+    def away(_, name):
+        raise OSError(f"{name}: timed out")
+
+    monkeypatch.setattr(connect, "session", away)
+    with pytest.raises(Held, match="kafka1: timed out"):
+        Lock(LAB, ["kafka1", "kafka2"]).keep()
+
+
+def test_an_answer_counts_only_if_the_lock_outlasted_the_question(sessions, monkeypatch):
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("builtins.input", lambda _: sessions.pop().close() or "y")
+    with Lock(LAB, ["kafka1", "kafka2"]):
+        assert tasks.agreed("prune", "Remove it?")  # one session is left
+        with pytest.raises(SystemExit):
+            tasks.agreed("prune", "Remove it?")

@@ -163,3 +163,10 @@ def test_a_machine_with_the_only_running_consumer_stays_up() -> None:
     ill = replace(HEALTHY, machines={**HEALTHY.machines, **machines})
     (found,) = gates.before(CLUSTER, ill, WHOLE)
     assert found.what == "collector"
+
+
+def test_a_witness_has_no_broker_and_still_waits_for_the_gates():
+    ill = seen("healthy", topics="under-min-isr")
+    (step,) = due.reboots(ill, {"witness1": FRESH}, ill.at)
+    assert not step.down
+    assert gates.before(CLUSTER, ill, step)

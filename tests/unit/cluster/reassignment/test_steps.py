@@ -3,7 +3,16 @@
 from __future__ import annotations
 
 from cluster.reassignment.spread import Copies, Move
-from cluster.reassignment.steps import AT_ONCE, BYTES, copied, step, too_few, too_full
+from cluster.reassignment.steps import (
+    AT_ONCE,
+    BYTES,
+    STEP,
+    copied,
+    duration,
+    step,
+    too_few,
+    too_full,
+)
 
 
 def move(number: int, size: int, to: tuple[int, ...] = (4, 2)) -> Move:
@@ -48,3 +57,8 @@ def test_a_tenth_of_a_disk_stays_free() -> None:
     assert too_full(moves, {4: (100, 70)}) == {}
     assert list(too_full(moves, {4: (100, 69)})) == [4]
     assert list(too_full(moves, {})) == [4]
+
+
+def test_the_estimate_counts_steps_and_the_busiest_broker():
+    assert duration([move(n, 0) for n in range(22)], 100) == 2 * STEP
+    assert duration([move(0, 500, (4, 2)), move(1, 300, (5, 2))], 100) == STEP + 8  # 1 sends both

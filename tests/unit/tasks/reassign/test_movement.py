@@ -17,6 +17,7 @@ from cluster.observed.seen import Partition, Snapshot, TopicsSeen
 from cluster.reassignment import steps
 from cluster.reassignment.spread import drain
 from standfast.servers.reassignments import Disk, Place, Reassignment
+from tasks.lock import Held
 from tasks.reassign import movement
 from tasks.reassign.movement import Movement, Stopped
 from tests.unit import snapshots_base as captured
@@ -93,6 +94,7 @@ def kafka(monkeypatch: pytest.MonkeyPatch) -> Kafka:
     monkeypatch.setattr(movement, "throttled", found.throttled)
     monkeypatch.setattr(movement, "lift", lambda _: [])
     monkeypatch.setattr(movement, "elect_preferred", lambda *_: None)
+    monkeypatch.setattr(movement.guardians, "findings", lambda *_: [])
     monkeypatch.setattr(movement, "EVERY", 0.0)
     monkeypatch.setattr(steps, "AT_ONCE", 3)
     return found
@@ -175,4 +177,28 @@ def test_no_step_begins_while_a_copy_is_out_of_sync(
     with pytest.raises(Stopped, match="not whole") as stopped:
         made().run(Lock())  # type: ignore[arg-type]
     assert "trades" in str(stopped.value.findings[0])
+    assert kafka.steps == []
+
+
+@pytest.mark.parametrize("unread", ["registry", "topics"])
+def test_what_could_not_be_read_is_no_empty_plan(kafka, unread):
+    seen = kafka.look()
+    blind = replace(seen, **{unread: type(getattr(seen, unread))(complaint="no answer")})
+    with pytest.raises(OSError, match="no answer"):
+        made().planned(blind)
+
+
+def test_no_step_begins_without_the_lock(kafka):
+    def keep():
+        raise Held("a roll is at work")
+
+    with pytest.raises(Held):
+        made().run(SimpleNamespace(keep=keep))
+    assert kafka.steps == []
+
+
+def test_no_step_begins_while_a_guardian_does_not_know_a_broker(kafka, monkeypatch):
+    monkeypatch.setattr(movement.guardians, "findings", lambda *_: ["kafka1"])
+    with pytest.raises(Stopped, match="every guardian"):
+        made().run(Lock())
     assert kafka.steps == []

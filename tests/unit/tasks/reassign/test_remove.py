@@ -63,7 +63,7 @@ def test_a_dry_run_shows_what_would_be_moved(
     shown = capsys.readouterr().out
     assert "trades  0-2         kafka1  kafka3   6 GB" in shown
     assert "3 copies, 6 GB" in shown
-    assert "3 min at least" in shown
+    assert "about 3 min" in shown
 
 
 def test_no_copy_stays_on_a_machine_that_is_down_for_days(

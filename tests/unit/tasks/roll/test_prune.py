@@ -20,7 +20,9 @@ LAB = verify_base.lab()
 DAMAGED = "/var/lib/kafka/damaged"
 
 
-def pruned(monkeypatch: pytest.MonkeyPatch, name: str, *without: str) -> list[str]:
+def pruned(
+    monkeypatch: pytest.MonkeyPatch, name: str, *without: str, asked: Any = None
+) -> list[str]:
     """What is removed on kafka1, of a cluster in this state with damaged data there; these machines
     are down for days.
     """
@@ -46,8 +48,9 @@ def pruned(monkeypatch: pytest.MonkeyPatch, name: str, *without: str) -> list[st
     monkeypatch.setattr(ask, "everything", everything)
     monkeypatch.setattr(prune, "rendered", lambda _: captured.SETS)
     monkeypatch.setattr(prune, "Lock", Free)
+    monkeypatch.setattr(prune, "agreed", lambda *_: asked(answers))
     try:
-        assert prune.main(yes=True) == 0
+        assert prune.main(yes=not asked) == 0
     except SystemExit as ended:
         assert ended.code == 1
     return ran
@@ -65,3 +68,20 @@ def test_it_stays_while_any_copy_is_missing(name: str, monkeypatch: pytest.Monke
 def test_it_stays_while_a_machine_is_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
     """What that machine lacks, or alone holds, nobody can say."""
     assert pruned(monkeypatch, "healthy", "kafka2") == []
+
+
+@pytest.mark.parametrize("answer", [True, False])
+def test_the_operator_decides(monkeypatch, answer):
+    assert bool(pruned(monkeypatch, "healthy", asked=lambda _: answer)) is answer
+
+
+@pytest.mark.parametrize("change", ["a replica is lost", "more is put aside"])
+def test_it_stays_if_the_cluster_changed_during_the_question(monkeypatch, change):
+    def asked(answers):
+        if change == "a replica is lost":
+            answers["topics"] = captured.answers("under-min-isr")["topics"]
+        else:
+            answers["machines"]["kafka1"]["disks"][DAMAGED]["used"] += 1
+        return True
+
+    assert pruned(monkeypatch, "healthy", asked=asked) == []

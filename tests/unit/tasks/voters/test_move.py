@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -175,4 +176,21 @@ def test_what_cannot_be_done_changes_nothing(
     monkeypatch.setattr(move, "refusal", lambda *_: None)
     assert move.main(dry=True, yes=False) == 0
     assert "witness3 comes" in capsys.readouterr().out
+    assert world.done == []
+
+
+def test_a_joining_voter_that_serves_already_keeps_its_data(world):
+    world.lists["witness3"] = voters_of(FIVE) | voters_of(MOVED)
+    assert moved(MOVED, world) == 0
+    assert "witness3 is empty" not in world.done
+
+
+def test_what_changed_during_the_question_is_refused(world, monkeypatch):
+    refusals = [None, Refused("witness2 does not answer", "ssh")]
+    monkeypatch.setattr(connect, "begin", lambda _: MOVED)
+    monkeypatch.setattr(move, "named", lambda *_: NAMES)
+    monkeypatch.setattr(move, "Lock", lambda *_: nullcontext())
+    monkeypatch.setattr(move, "refusal", lambda *_: refusals.pop(0))
+    with pytest.raises(SystemExit):
+        move.main(dry=False, yes=True)
     assert world.done == []
