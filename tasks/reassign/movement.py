@@ -145,7 +145,8 @@ class Movement:
                 self.step(now, seen, lambda size: bar.update(task, completed=done + size))  # noqa: B023
                 done += sum(move.size for move in now)
                 moved = f"{show_size(done)} of {show_size(all_of_it)}"
-                self.console.print(f"{time.monotonic() - began:5.0f} s  {words}: done, {moved}")
+                line = f"{time.monotonic() - began:5.0f} s  {words}: done, {moved}"
+                self.console.print(line, soft_wrap=True)
             elect_preferred(self.cluster, self.look().topics)
 
     def finish(self) -> None:
