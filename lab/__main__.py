@@ -31,6 +31,7 @@ COMMANDS = {
     "thaw": "let a frozen host go on",
     "link-down": "pull a host's cable",
     "link-up": "put a host's cable back",
+    "delay": "lengthen the round trip between the control node and the hosts",
     "ssh": "log in to a host, or run a command there",
     "exec": "run a command in the controller's network namespace",
 }
@@ -57,6 +58,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             command.add_argument("name", nargs="?", default="deployed", help="default: deployed")
         elif name == "status":
             command.add_argument("--json", action="store_true", help="for programs")
+        elif name == "delay":
+            command.add_argument("milliseconds", type=int, metavar="MS", help="0 ends the delay")
         elif name in ON_HOSTS:
             command.add_argument("hosts", nargs="+", metavar="HOST")
         elif name == "ssh":
@@ -103,6 +106,8 @@ def _run(options: argparse.Namespace) -> int:
         lab.up(options.suite, options.bare)
     elif options.command in ("save", "restore"):
         getattr(lab, options.command)(options.name)
+    elif options.command == "delay":
+        lab.delay(options.milliseconds)
     elif options.command in ("kill", "cut"):
         getattr(lab, options.command)(*names)
     elif names:

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from lab import delay, image, network, packages, require, saved, ssh, status, uplink
 from lab import host as hosts
-from lab import image, network, packages, require, saved, ssh, status, uplink
 from lab import plan as plans
 from lab.network import enter
 from lab.shell import LabError, Late, Usage, run, together, wait_until
@@ -85,6 +85,7 @@ class Lab:
             hosts.kill_group(self.plan)
             together([partial(hosts.wait_until_gone, self.plan, name) for name in names])
             hosts.remove_group(group)
+            delay.remove(self.plan)
             for program in network.inhabitants(self.plan.title):
                 self.say(f"process {program} still lives in the network that is now gone")
             network.remove(self.plan)
@@ -116,6 +117,12 @@ class Lab:
         """Return each host's status, in the inventory's order."""
         require.linux_and_root()
         return [status.of(self.plan, machine) for machine in self.plan.machines]
+
+    def delay(self, milliseconds: int) -> None:
+        """Lengthen the round trip between the control node and every host; 0 ends that."""
+        require.linux_and_root()
+        self._must_be_up()
+        delay.apply(self.plan, milliseconds)
 
     # --- one host ---
 

@@ -122,6 +122,11 @@ def links(namespace: str) -> set[str]:
     return {link["ifname"] for link in json.loads(shown or "[]")}
 
 
+def mac(machine: Machine) -> str:
+    """A host's fixed hardware address: the other hosts' tables still fit after a reboot."""
+    return "02:53:" + ":".join(f"{byte:02x}" for byte in machine.address.packed)
+
+
 def plug_in(plan: Plan, machine: Machine, mtu: int) -> None:
     """Give a host a fresh namespace with an address: what a fault left in the old one is gone.
 
@@ -130,11 +135,9 @@ def plug_in(plan: Plan, machine: Machine, mtu: int) -> None:
     lab, own = plan.title, plan.title_of(machine.name)
     unplug(plan, machine.name)
     _add(own)
-    # A fixed hardware address: the other hosts' tables still fit after a reboot.
-    mac = "02:53:" + ":".join(f"{byte:02x}" for byte in machine.address.packed)
     ip(
         lab,
-        f"link add {machine.name} type veth peer name eth0 address {mac} netns {own}",
+        f"link add {machine.name} type veth peer name eth0 address {mac(machine)} netns {own}",
         f"link set {machine.name} master bridge up",
     )
     ip(

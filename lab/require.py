@@ -51,10 +51,13 @@ def everything(plan: Plan) -> None:
 
 
 def programs() -> None:
-    lacking = {name: package for name, package in PROGRAMS.items() if not shutil.which(name)}
-    if not Path(KEYRING).exists():
-        lacking[Path(KEYRING).name] = "debian-archive-keyring"
-    if lacking:
+    keyring = {} if Path(KEYRING).exists() else {Path(KEYRING).name: "debian-archive-keyring"}
+    installed(PROGRAMS | keyring)
+
+
+def installed(needed: dict[str, str]) -> None:
+    """Raise LabError unless each program is there; `needed` has the package of each."""
+    if lacking := {name: package for name, package in needed.items() if not shutil.which(name)}:
         names = ", ".join(lacking)
         packages = " ".join(sorted(set(lacking.values())))
         raise LabError("lab", f"lacks {names}: `apt-get install {packages}`")
