@@ -6,6 +6,7 @@ directly. So no address moves and open connections survive, and neither the traf
 hosts nor their package downloads are delayed.
 """
 
+import json
 import os
 import shutil
 import signal
@@ -32,8 +33,11 @@ def apply(plan: Plan, milliseconds: int) -> None:
         return
     lab, folder = plan.title, _folder(plan)
     folder.mkdir(parents=True)
+    own = json.loads(run(*network.command_in(lab, "ip", "-j", "link", "show", "bridge"), place=lab))
     network.ip(
         lab,
+        # A bridge takes its ports' lowest address unless one is set; the hosts have cached this.
+        f"link set bridge address {own[0]['address']}",
         *(f"tuntap add {tap} mode tap" for tap in (NEAR, FAR)),
         f"link set {NEAR} addrgenmode none txqueuelen 10000 up",
         f"link set {FAR} addrgenmode none master bridge up",
