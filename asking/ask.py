@@ -14,7 +14,6 @@ import threading
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import Future
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +24,8 @@ from cluster.observed.look_at import asked
 from cluster.observed.seen import BARE
 from cluster.observed.snapshot import NONSENSE, Answer
 from cluster.roll.commands import tool
+from standfast import deadlines
+from standfast.deadlines import Deadline
 from standfast.servers import ask, ask_kafka
 from standfast.servers.ask_kafka import complaint
 
@@ -36,7 +37,6 @@ for library in ("kafka", "zookeeper"):
 SERVERS = ("voters", "registry", "brokers", "topics", "groups", "overrides")
 EVERYTHING = ("machines", *SERVERS)
 DOUBT = 1.0  # seconds without any server's answer, after which a machine asks the servers
-LONGER = 1.0  # extra seconds for that machine
 
 
 def everything(
@@ -44,28 +44,47 @@ def everything(
     sets: Mapping[str, Sequence[FileSet]],
     parts: Iterable[str] = EVERYTHING,
     disks: bool = True,
-    seconds: float = 20.0,
+    seconds: float = deadlines.LONGEST,
 ) -> dict[str, Any]:
-    """Return the answers of the whole cluster, or of some `parts`, within `seconds`. `sets` has the
-    rendered sets of each machine to look at.
+    """Return the answers of the whole cluster, or of some `parts`, within `seconds` at most. `sets`
+    has the rendered sets of each machine to look at.
     """
-    until = time.monotonic() + seconds
+    deadline = Deadline(seconds, sum(topic.partitions for topic in cluster.topics.values()))
     found: dict[str, Any] = {"at": time.time()}
     looks: dict[str, Future[Answer]] = {}
     if "machines" in (parts := tuple(parts)):
         for name, mine in sets.items():
             look_at = asked(cluster.machines[name], mine, disks=disks)
-            looks[name] = ask.begun(partial(machine, cluster, name, look_at, seconds))
+            looks[name] = _looking(cluster, name, look_at, deadline)
     if of := request(cluster, parts):
+        threading.Thread(target=connect.measure, args=(cluster,), daemon=True).start()
         reached = threading.Event()
-        direct = ask.begun(lambda: ask.servers(of, seconds, reached))
+        direct = ask.begun(lambda: ask.servers(of, deadline, reached))
         there = bool(looks) and not reached.wait(min(DOUBT, seconds))
-        theirs = by_way_of(cluster, looks, of, until + LONGER) if there else {}
+        theirs = by_way_of(cluster, looks, of, deadline, reached) if there else {}
         # Servers that were merely slow have answered by now.
         found |= theirs if theirs and not reached.is_set() else direct.result()
     for name, look in looks.items():
-        found.setdefault("machines", {})[name] = ask.answered(look, until, seconds)
+        found.setdefault("machines", {})[name] = ask.answered(look, deadline)
     return found
+
+
+def _looking(
+    cluster: Cluster, name: str, look_at: Mapping[str, Any], deadline: Deadline
+) -> Future[Answer]:
+    """Begin to look at a machine. It is waited for once its sshd or one of its servers answers."""
+
+    def look() -> Answer:
+        answer = machine(cluster, name, look_at, deadline.limit + 2 * deadlines.MARGIN)
+        if "complaint" not in answer:
+            deadline.heard(name)
+        return answer
+
+    def alive() -> bool:
+        return deadline.heard_from(name) or connect.answered_since(cluster, name, deadline.began)
+
+    deadline.expect(future := ask.begun(look), alive)
+    return future
 
 
 def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
@@ -86,13 +105,19 @@ def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
 
 
 def by_way_of(
-    cluster: Cluster, looks: Mapping[str, Future[Answer]], of: Mapping[str, Any], until: float
+    cluster: Cluster,
+    looks: Mapping[str, Future[Answer]],
+    of: Mapping[str, Any],
+    deadline: Deadline,
+    reached: threading.Event,
 ) -> dict[str, Any]:
-    """Ask the servers through the first machine that answers over SSH; {} if that fails."""
-    names = ask.first(looks, lambda a: "complaint" not in a, until)
-    left = until - time.monotonic()
-    if not names or left <= 0:
+    """Ask the servers through the first machine that answers over SSH; {} if that fails, or if
+    the servers were `reached` directly by then.
+    """
+    names = ask.first(looks, lambda a: "complaint" not in a, deadline)
+    if not names or reached.is_set():
         return {}
+    left = deadline.remaining()
     line = shlex.join(["standfast", "ask", json.dumps(of), "--seconds", f"{left / 2:.1f}"])
     try:
         printed = connect.run(cluster, names[0], tool(line), left)
@@ -106,16 +131,19 @@ def by_way_of(
 
 def overrides(cluster: Cluster, broker_id: int) -> Answer:
     """Ask for a broker's dynamic settings."""
+    connect.measure(cluster)
     return ask_kafka.overrides(broker_id, cluster.bootstrap.split(","))
 
 
 def topics(cluster: Cluster) -> Answer:
     """Every topic with its partitions and settings."""
+    connect.measure(cluster)
     return ask_kafka.topics(cluster.bootstrap.split(","))
 
 
 def registry(cluster: Cluster) -> Answer:
     """What ZooKeeper holds of Kafka."""
+    connect.measure(cluster)
     return ask.registry(cluster.zookeeper_connect.split(","))
 
 

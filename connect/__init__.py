@@ -6,10 +6,19 @@ line what it acts on, and enters the lab's network where the hosts are a lab's.
 
 from cluster.fields import ROOT
 from connect.inventory import VOTERS, WITHOUT, begin, cluster, die, moving
-from connect.servers import admin, consumer, producer, registry, topic_log, zookeeper_answer
+from connect.servers import (
+    admin,
+    consumer,
+    measure,
+    producer,
+    registry,
+    topic_log,
+    zookeeper_answer,
+)
 from connect.ssh import (
     CONNECT_SECONDS,
     anew,
+    answered_since,
     each,
     ended,
     read_ssh_anew,
@@ -28,12 +37,14 @@ __all__ = [
     "WITHOUT",
     "admin",
     "anew",
+    "answered_since",
     "begin",
     "cluster",
     "consumer",
     "die",
     "each",
     "ended",
+    "measure",
     "moving",
     "producer",
     "read_ssh_anew",

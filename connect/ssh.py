@@ -10,8 +10,10 @@ import socket
 import subprocess
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -19,13 +21,14 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import sshsettings
 from cluster.model import Cluster
 from connect.inventory import die
+from standfast import deadlines
 
 if TYPE_CHECKING:
     from fabric import Connection, Result
     from paramiko import Channel, SSHClient, Transport
     from pyinfra.api.host import Host
 
-CONNECT_SECONDS = 3
+CONNECT_SECONDS = round(deadlines.CONNECT)
 # Silence paramiko's tracebacks about machines that hang: the errors here say it better.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 logging.getLogger("paramiko").propagate = False
@@ -41,9 +44,8 @@ def ssh_files(cluster: Cluster) -> sshsettings.Files:
     """Return the SSH settings files that all tools use for the machines of `cluster`. Exit with 2
     and a sentence if ssh cannot read the settings.
     """
-    addresses = tuple((name, machine.address) for name, machine in cluster.machines.items())
     with _reading:
-        if (key := (cluster.ssh, addresses)) not in _files:
+        if (key := _inputs(cluster)) not in _files:
             folder = Path(tempfile.mkdtemp(prefix="standfast-ssh-"))
             atexit.register(shutil.rmtree, folder, ignore_errors=True)
             try:
@@ -51,6 +53,10 @@ def ssh_files(cluster: Cluster) -> sshsettings.Files:
             except OSError as error:
                 die(f"{cluster.path}: {error}", code=2)
         return _files[key]
+
+
+def _inputs(cluster: Cluster) -> object:
+    return cluster.ssh, tuple((name, one.address) for name, one in cluster.machines.items())
 
 
 def read_ssh_anew() -> None:
@@ -67,8 +73,9 @@ def ready(cluster: Cluster, host: Host) -> None:
 
     client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
     if transport := client.get_transport():
-        _at_once(transport.sock, 5 * CONNECT_SECONDS)  # it carries the lock, and is never reopened
-    _, output, errors = client.exec_command("sudo -n true", timeout=10 * CONNECT_SECONDS)
+        # It carries the lock, and is never reopened.
+        _at_once(host.name, transport.sock, deadlines.answering)
+    _, output, errors = client.exec_command("sudo -n true", timeout=2 * deadlines.answering())
     if output.channel.recv_exit_status():
         said = errors.read().decode(errors="replace").strip()
         raise DeployError(f"{host.name}: {sudo_refused(cluster, said) or said}")
@@ -83,14 +90,15 @@ def sudo_refused(cluster: Cluster, said: str) -> str:
     return f"{user} may not use sudo without a password; as root there: {line}"
 
 
-def _at_once(sock: Any, seconds: int = CONNECT_SECONDS) -> None:
+def _at_once(name: str, sock: Any, seconds: Callable[[], float]) -> None:
     """Turn off Nagle's algorithm, which paramiko leaves on: a command takes 3 ms instead of 45. A
     jump host's pipe is no socket, and is left alone.
     """
     if hasattr(sock, "setsockopt"):
+        deadlines.observe(name, sock)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # Data sent to a dead machine fails after `seconds`, instead of after minutes.
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000 * seconds)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, round(1000 * seconds()))
 
 
 def _made(cluster: Cluster, name: str) -> Connection:
@@ -99,13 +107,7 @@ def _made(cluster: Cluster, name: str) -> Connection:
     from fabric import Config, Connection
 
     files = ssh_files(cluster)
-    connection = Connection(
-        name,
-        config=Config(runtime_ssh_path=str(files.plain)),
-        connect_timeout=CONNECT_SECONDS,
-        # A frozen host accepts connections, but never answers on them.
-        connect_kwargs=dict.fromkeys(("banner_timeout", "auth_timeout"), CONNECT_SECONDS),
-    )
+    connection = Connection(name, config=Config(runtime_ssh_path=str(files.plain)))
     # fabric adds unknown keys by itself and never reads known_hosts (fabric issue 2071).
     connection.client.load_host_keys(str(files.known_hosts))
     connection.client.set_missing_host_key_policy(paramiko.RejectPolicy())
@@ -124,6 +126,7 @@ class _Kept:
     def __init__(self) -> None:
         self.opening = threading.Lock()
         self.connection: Connection | None = None
+        self.answered = 0.0  # when its sshd last answered, time.monotonic()
 
 
 @cache
@@ -141,17 +144,45 @@ def _connected(cluster: Cluster, name: str) -> Connection:
     with kept.opening:
         if kept.connection:
             try:
-                kept.connection.transport.open_session(timeout=CONNECT_SECONDS).close()
+                # A dead machine ends this sooner: see _at_once.
+                began = time.monotonic()
+                kept.connection.transport.open_session(timeout=deadlines.answering()).close()
+                kept.answered = time.monotonic()
+                if kept.connection.gateway:  # no socket of ours leads there
+                    deadlines.note(name, kept.answered - began)
                 return kept.connection
             except (OSError, EOFError, AttributeError, paramiko.SSHException):
                 kept.connection.close()
                 kept.connection = None
-        connection = _made(cluster, name)
+        kept.connection = _opened(cluster, name)
+        kept.answered = time.monotonic()
+        return kept.connection
+
+
+def _opened(cluster: Cluster, name: str) -> Connection:
+    """Log in to a machine. paramiko has one timeout for a dead machine and for a busy sshd, so the
+    socket is connected here.
+    """
+    connection = _made(cluster, name)
+    with ExitStack() as unless_open:
+        if not connection.gateway:
+            place = connection.host, connection.port
+            sock = socket.create_connection(place, deadlines.connecting())
+            connection.connect_kwargs["sock"] = unless_open.enter_context(sock)
+            _at_once(name, sock, deadlines.connecting)
+        # A frozen host accepts connections, but never answers on them.
+        connection.connect_timeout = seconds = deadlines.answering()
+        connection.connect_kwargs |= {"banner_timeout": seconds, "auth_timeout": seconds}
         connection.open()
-        _at_once(connection.transport.sock)
-        connection.transport.set_keepalive(600)  # finds a machine that died under an audit
-        kept.connection = connection
-        return connection
+        unless_open.pop_all()
+    connection.transport.set_keepalive(600)  # finds a machine that died under an audit
+    return connection
+
+
+def answered_since(cluster: Cluster, name: str, when: float) -> bool:
+    """Whether a machine's sshd has answered since `when`, a time.monotonic()."""
+    files = _files.get(_inputs(cluster))
+    return files is not None and _kept(files, name).answered >= when
 
 
 def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
@@ -162,9 +193,9 @@ def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
         host, port, through = way(cluster, name)
         address, ports = cluster.machines[name].address, cluster.ports
         places = [f"{host}:{port}", f"{address}:{ports.zookeeper}", f"{address}:{ports.kafka}"]
-        if questions.machines_that_answer(places, CONNECT_SECONDS):
+        if questions.machines_that_answer(places, deadlines.CONNECT):
             return True
-        return through and bool(run(cluster, name, "echo yes", CONNECT_SECONDS))
+        return through and bool(run(cluster, name, "echo yes"))
 
     return [name for name, found in each(sorted(names), reached).items() if found is True]
 
@@ -188,7 +219,9 @@ def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Res
     """
     try:
         # in_stream: fabric would hand this process's own input to the remote command.
-        result = _connected(cluster, name).run(
+        connection = _connected(cluster, name)
+        seconds = deadlines.stretched(seconds)
+        result = connection.run(
             f"sudo -n {command}", hide=True, warn=True, timeout=seconds, in_stream=False
         )
     except Exception as error:  # fabric, paramiko and socket raise each their own
@@ -203,7 +236,9 @@ def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
     """Run `command` on the machine `name`, as root, over a new connection. That proves that the
     firewall lets one in. Raises OSError with one sentence.
     """
-    alone = ["-o", "ControlPath=none", "-o", f"ConnectTimeout={CONNECT_SECONDS}"]
+    # ssh's ConnectTimeout covers the key exchange too.
+    alone = ["-o", "ControlPath=none", "-o", f"ConnectTimeout={deadlines.answering():.0f}"]
+    seconds = round(deadlines.stretched(seconds, 2 * deadlines.TRIPS), 1)
     ssh = ["ssh", "-T", "-F", str(ssh_files(cluster).openssh), *alone, name, f"sudo -n {command}"]
     try:
         done = subprocess.run(
@@ -222,7 +257,7 @@ def session(cluster: Cluster, name: str) -> Channel:
 
     try:
         transport = lent.get(name) or _connected(cluster, name).transport
-        channel: Channel = transport.open_session(timeout=CONNECT_SECONDS)
+        channel: Channel = transport.open_session(timeout=deadlines.answering())
     except (OSError, EOFError, paramiko.SSHException) as error:
         raise OSError(f"{name}: cannot be asked over SSH: {error}") from error
     return channel

@@ -6,7 +6,8 @@
     last stand  the only copy that lives takes writes alone, min ISR lowered to 1
     down        something cannot be written
 
-Pure. Anything that could not be asked counts as lost, so missing data never yields "full". A stale
+Pure. Missing data never yields "full". Where no fault was seen but something could not be asked,
+the verdict is `unknown`: its headline says so, and its state, for programs, is "degraded". A stale
 process, or a consumer that is down while others take over, is reported but costs nothing.
 """
 
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
-from cluster.status.causes import causes, certificates
+from cluster.status.causes import causes, certificates, unasked
 from cluster.status.explain import (
     Cause,
     Explain,
@@ -29,6 +30,7 @@ from cluster.status.explain import (
 )
 from cluster.status.notes import notes
 from cluster.status.stored import consumers
+from cluster.status.unseen import undecided, unseen
 from cluster.status.writes import Writes
 from cluster.words import listed
 
@@ -42,11 +44,12 @@ class Verdict:
     state: State
     sentence: str
     causes: tuple[Cause, ...] = ()
+    unknown: bool = False
 
     @property
     def headline(self) -> str:
         """The state and its sentence."""
-        return f"{self.state}: {self.sentence}"
+        return f"{'unknown' if self.unknown else self.state}: {self.sentence}"
 
     @property
     def next(self) -> str:
@@ -72,12 +75,14 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):
         what = f"nothing of Standfast is on {listed(explain.bare)}"
         return Verdict("down", "nothing was deployed here", (Cause(what, "make deploy", "down"),))
+    if undecided(seen, explain.gone):
+        return Verdict("degraded", "not everything answered in time", (*unseen(seen),), True)
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
     if running and not serves(seen) and not seen.by and not certificates(seen):
         what = f"{unreached(cluster)}, though Kafka runs on {listed(running)}"
         do = f"{open_ports(cluster)}, or make deploy: then a machine is asked over SSH"
         word = "whether anything can be written, nobody could say"
-        return Verdict("degraded", word, (Cause(what, do),))
+        return Verdict("degraded", word, (Cause(what, do),), True)
     lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)
     stored = sorted((c for of in read.values() for c in of), key=lambda c: c.state == "full")
     found = (*lost, *stored, *notes(cluster, seen, explain, missing))
@@ -100,6 +105,9 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     elif not explain.led:
         word = f"{word} by who writes already"
     word = f"{word}, but {behind}" if late else word
+    if lost and not late and lost == unasked(cluster, seen, writes, explain):
+        word = f"no fault was seen, but not everything could be asked; {word}"
+        return Verdict("degraded", word, (*unseen(seen), *found), True)
     if lost or not writes.known:
         return Verdict("degraded", f"one more machine may not die; {word}", found)
     if late:

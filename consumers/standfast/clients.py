@@ -19,7 +19,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from standfast import textfile
+from standfast import deadlines, textfile
 from standfast.errors import Failure, UserError
 
 if TYPE_CHECKING:
@@ -57,6 +57,8 @@ ADMIN_SETTINGS = {
     "reconnect.backoff.max.ms": "1000",
     "topic.metadata.refresh.interval.ms": "2000",
 }
+# The settings that must grow with the round trip: with TLS, a connection's setup takes four.
+LINK_TIMEOUTS = {"socket.timeout.ms", "socket.connection.setup.timeout.ms"}
 
 
 def read_properties(path: Path) -> dict[str, str]:
@@ -235,7 +237,8 @@ def _connection(
     host, _, port = address.rpartition(":")
     context = _context(folder, anybody) if folder else None
     until = time.monotonic() + timeout
-    sock = socket.create_connection((host, int(port)), timeout=knock or timeout)
+    knock = knock or min(timeout, deadlines.connecting())
+    sock = socket.create_connection((host, int(port)), timeout=knock)
     sock.settimeout(max(0.001, until - time.monotonic()))  # the handshake counts as well
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if context is None:
@@ -286,6 +289,9 @@ def _made(
             "ssl.key.location": str(folder / OWN),
         }
     conf.setdefault("client.id", "standfast")
+    if deadlines.round_trip():
+        for name in conf.keys() & LINK_TIMEOUTS:
+            conf[name] = str(round(1000 * deadlines.stretched(int(conf[name]) / 1000)))
     for name, value in more.items():  # callbacks (on_commit) keep their names
         conf[name if callable(value) else name.replace("_", ".")] = value
     try:

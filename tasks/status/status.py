@@ -5,6 +5,7 @@ With --json one object (with --watch one a line, every time):
     cluster     its name
     at          when it was looked at, Unix seconds
     state       full | degraded | last stand | down
+    unknown     true: no fault was seen, but not everything could be asked; state is degraded
     headline    the verdict as a sentence
     next        the next thing to do, "" where there is nothing
     causes      [{what, do, state}], the most urgent first; state is what it makes of the cluster
@@ -45,11 +46,9 @@ from cluster.roll.due import Due, due, not_staged
 from cluster.status.overview import Overview, overview
 from cluster.status.verdict import Verdict, verdict
 from dist.errors import BuildError
+from standfast.deadlines import LONGEST
 from tasks.status.screen import screen
 
-SECONDS = 3.5  # for all queries; a dead host is known after connect.CONNECT_SECONDS
-# Seconds more for each partition, and for each broker beyond three.
-A_PARTITION, A_BROKER = 0.001, 0.5
 EVERY = 2.0  # seconds from one look to the next
 Sets = Mapping[str, Sequence[FileSet]]
 
@@ -67,15 +66,17 @@ class Status:
     unrendered: str
 
 
-def main(as_json: bool, watch: bool) -> int:
+def main(as_json: bool, watch: bool, wait: float = LONGEST) -> int:
     """Show the status. Return the exit code: 0 full, 1 anything else, 130 Ctrl-C."""
     code = 1
+    if wait <= 0:
+        connect.die("status: --wait must be seconds above 0", code=2)
     try:
         cluster = connect.begin("status of")
         sets, why = rendered(cluster)
         if watch:
-            _watch(cluster, sets, why, as_json)
-        status = look(cluster, sets, why)
+            _watch(cluster, sets, why, as_json, wait)
+        status = look(cluster, sets, why, wait)
         code = 0 if status.verdict.state == "full" else 1
         if as_json:
             print(json.dumps(as_object(status), indent=1), flush=True)
@@ -118,11 +119,9 @@ def rendered(cluster: Cluster) -> tuple[Sets, str]:
         return bare, str(error)
 
 
-def look(cluster: Cluster, sets: Sets, unrendered: str) -> Status:
-    """Take a snapshot of the cluster and judge it."""
-    partitions = sum(topic.partitions for topic in cluster.topics.values())
-    more = A_PARTITION * partitions + A_BROKER * max(0, len(cluster.hosts) - 3)
-    seen = snapshot(ask.everything(cluster, sets, seconds=round(SECONDS + more, 1)))
+def look(cluster: Cluster, sets: Sets, unrendered: str, wait: float = LONGEST) -> Status:
+    """Take a snapshot of the cluster, in `wait` seconds at most, and judge it."""
+    seen = snapshot(ask.everything(cluster, sets, seconds=wait))
     return judged(cluster, sets, unrendered, seen)
 
 
@@ -152,6 +151,7 @@ def as_object(status: Status) -> dict[str, Any]:
         "cluster": status.cluster.name,
         "at": status.at,
         "state": status.verdict.state,
+        "unknown": status.verdict.unknown,
         "headline": status.verdict.headline,
         "next": status.verdict.next,
         "causes": [asdict(cause) for cause in status.verdict.causes],
@@ -162,7 +162,7 @@ def as_object(status: Status) -> dict[str, Any]:
     }
 
 
-def _watch(cluster: Cluster, sets: Sets, why: str, as_json: bool) -> NoReturn:
+def _watch(cluster: Cluster, sets: Sets, why: str, as_json: bool, wait: float) -> NoReturn:
     """Look again and again, until Ctrl-C."""
     console = tasks.console()
     live = (
@@ -173,7 +173,7 @@ def _watch(cluster: Cluster, sets: Sets, why: str, as_json: bool) -> NoReturn:
             live.start()
         while True:
             began = time.monotonic()
-            status = look(cluster, sets, why)
+            status = look(cluster, sets, why, wait)
             if live:
                 live.update(screen(status, console.width), refresh=True)
             elif as_json:

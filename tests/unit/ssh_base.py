@@ -21,6 +21,7 @@ import connect
 import sshsettings
 from cluster.model import Cluster
 from connect import ssh
+from standfast import deadlines
 from tests.verify import machines
 
 # In place of a sudo, which not every machine has; it wants a password where `sudo.asks` lies there.
@@ -57,7 +58,8 @@ def acting_on(cluster: Cluster) -> Iterator[None]:
         patch.setattr(connect, "cluster", lambda: cluster)
         patch.setattr(connect, "begin", lambda _: cluster)
         # However busy this machine is.
-        patch.setattr(ssh, "CONNECT_SECONDS", 60)
+        patch.setattr(deadlines, "CONNECT", 60)
+        patch.setattr(deadlines, "ANSWER", 60)
         patch.setattr(sshsettings, "SECONDS", 60)
         yield
         forget()

@@ -8,34 +8,35 @@ SSH alone, `standfast ask` prints the same on one of them. What is asked, and of
      "ids": {"kafka1": 1}, "groups": {"collector": ["trades"]}}
 
 Each answer is what was seen (cluster/observed/snapshot.py says of which shape), or {"complaint":
-why not}.
+why not}. A complaint that begins with UNSEEN says only that the wait ended too early to tell.
 """
 
 from __future__ import annotations
 
 import json
 import threading
-import time
-from concurrent.futures import FIRST_COMPLETED, Future, wait
+from concurrent.futures import Future, wait
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from standfast import clients
+from standfast import clients, deadlines
+from standfast.deadlines import Deadline
 from standfast.servers import ask_kafka, questions
-from standfast.servers.ask_kafka import ONE, PATIENCE, Answer, complaint, left
+from standfast.servers.ask_kafka import Answer, Until, complaint, left
 
 if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Mapping, Sequence
 
-GRACE = 0.1  # seconds for the others to answer too, once the first did
+GRACE = 0.1  # seconds at least for the others to answer too, once the first did
+UNSEEN = "not seen"
 LAST_STAND = "/standfast/last-stand"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast ask`."""
     parser.add_argument("request", type=json.loads, help="what to ask, as JSON")
-    parser.add_argument("--seconds", type=float, default=PATIENCE, help="for all of it")
+    parser.add_argument("--seconds", type=float, default=deadlines.LONGEST, help="at most")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -45,67 +46,93 @@ def run(args: argparse.Namespace) -> int:
 
 
 def servers(
-    of: Mapping[str, Any], seconds: float, reached: threading.Event | None = None
+    of: Mapping[str, Any], seconds: float | Deadline, reached: threading.Event | None = None
 ) -> dict[str, Any]:
-    """Return the answers, by part, within `seconds`. `reached` is set when the first server
+    """Return the answers, by part, within `seconds` at most. `reached` is set when the first server
     answers.
 
     Questions about the whole cluster go only to servers that answered: a client that is given a
     dead server's address may wait for it.
     """
-    until = time.monotonic() + seconds
-    quick = min(until, time.monotonic() + PATIENCE)
+    deadline = seconds if isinstance(seconds, Deadline) else Deadline(seconds)
     parts = set(of["parts"])
-    pending: dict[tuple[str, str], Future[Answer]] = {}
 
-    def of_server(question: Callable[[str], Answer], address: str) -> Answer:
-        answer = question(address)
-        if reached is not None and "complaint" not in answer:
-            reached.set()
+    def of_server(question: Callable[[str, float], Answer], name: str, address: str) -> Answer:
+        # The deadline decides when silence counts: this time-out only ends the thread.
+        answer = question(address, deadline.limit + 2 * deadlines.MARGIN)
+        if "complaint" not in answer:
+            deadline.heard(name)
+            if reached is not None:
+                reached.set()
         return answer
 
-    if {"voters", "registry"} & parts:
-        for name, at in of["voters"].items():
-            pending["voters", name] = begun(partial(of_server, voter, at))
-    if {"brokers", "topics", "groups", "overrides"} & parts:
-        for name, at in of["brokers"].items():
-            pending["brokers", name] = begun(partial(of_server, ask_kafka.broker, at))
-    voters = {name: pending[part, name] for part, name in pending if part == "voters"}
-    brokers = {name: pending[part, name] for part, name in pending if part == "brokers"}
+    def of_each(
+        kind: str, question: Callable[[str, float], Answer], needed_by: set[str]
+    ) -> dict[str, Future[Answer]]:
+        asked = of[kind] if parts & {kind, *needed_by} else {}
+        return {n: begun(partial(of_server, question, n, at)) for n, at in asked.items()}
+
+    voters = of_each("voters", voter, {"registry"})
+    brokers = of_each("brokers", ask_kafka.broker, {"topics", "groups", "overrides"})
+    deadline.healthy = lambda: (
+        len(_good(brokers, _knows)) == len(brokers) and (not voters or bool(_good(voters, _serves)))
+    )
+
+    def of_cluster(
+        among: Mapping[str, Future[Answer]],
+        good: Callable[[Answer], bool],
+        nobody: str,
+        question: Callable[[list[str]], Answer],
+    ) -> Answer:
+        if not (names := first(among, good, deadline)):
+            waiting = not all(future.done() for future in among.values())
+            return silence(deadline) if waiting and not deadline.conclusive() else complaint(nobody)
+        working: Future[None] = Future()
+        deadline.expect(working)
+        try:
+            hurried = not deadline.healthy()
+            answer = question(names)
+            if hurried and _incomplete(answer) and deadline.healthy():  # they were only slow
+                answer = question(_good(among, good))
+            return answer
+        finally:
+            working.set_result(None)
 
     def of_zookeeper() -> Answer:
-        serving = first(voters, lambda a: "zk_server_state" in a.get("mntr", ""), quick)
-        if not serving:
-            return complaint("no ZooKeeper serves: there is no quorum, or none is in reach")
-        return registry([of["voters"][name] for name in serving], quick)
+        nobody = "no ZooKeeper serves: there is no quorum, or none is in reach"
+        return of_cluster(voters, _serves, nobody, lambda n: registry([of["voters"][v] for v in n]))
 
-    def of_kafka(question: Callable[[list[str], float], Answer]) -> Answer:
-        answering = first(brokers, lambda a: "brokers" in a, quick)
-        if not answering:
-            return complaint("no broker answers")
-        return question([of["brokers"][name] for name in answering], quick)
+    def of_kafka(question: Callable[[list[str], Deadline], Answer]) -> Answer:
+        def asked(names: list[str]) -> Answer:
+            return question([of["brokers"][name] for name in names], deadline)
+
+        return of_cluster(brokers, _knows, "no broker answers", asked)
 
     def of_broker(name: str) -> Answer:
-        answer = brokers[name].result()
+        answer = answered(brokers[name], deadline)
         if "complaint" in answer:
             return answer
-        return of_kafka(lambda b, u: ask_kafka.overrides(of["ids"][name], b, u))
+        return of_kafka(partial(ask_kafka.overrides, of["ids"][name]))
 
+    pending = {("voters", name): future for name, future in voters.items()}
+    pending |= {("brokers", name): future for name, future in brokers.items()}
     if "registry" in parts:
         pending["registry", ""] = begun(of_zookeeper)
     if "topics" in parts:
         pending["topics", ""] = begun(lambda: of_kafka(ask_kafka.topics))
     if "groups" in parts:
-        groups = of["groups"]
-        pending["groups", ""] = begun(lambda: of_kafka(lambda b, u: ask_kafka.groups(groups, b, u)))
+        pending["groups", ""] = begun(lambda: of_kafka(partial(ask_kafka.groups, of["groups"])))
     if "overrides" in parts:
         for name in of["brokers"]:
             pending["overrides", name] = begun(partial(of_broker, name))
+    wanted = [future for (part, _), future in pending.items() if part in parts]
+    if not deadline.wait(wanted):
+        wait(wanted, 2 * deadlines.TICK)  # those that waited for a silent server say so
     found: dict[str, Any] = {}
     for (part, name), future in pending.items():
         if part not in parts:
             continue
-        answer = answered(future, until, seconds)
+        answer = future.result() if future.done() else silence(deadline)
         if part == "groups" and "complaint" in answer:
             found |= {"groups": dict.fromkeys(of["groups"], answer), "ends": answer}
         elif part == "groups":
@@ -131,39 +158,60 @@ def begun(question: Callable[[], Answer]) -> Future[Answer]:
     return future
 
 
-def answered(future: Future[Answer], until: float, seconds: float) -> Answer:
-    """Return the answer, or a complaint if none came by `until`. `seconds` is for its text."""
-    try:
-        return future.result(max(0.0, until - time.monotonic()))
-    except TimeoutError:
-        return complaint(f"no answer within {seconds:g} s")
+def answered(future: Future[Answer], deadline: Deadline) -> Answer:
+    """Return the answer, or a complaint if the deadline passes first."""
+    return future.result() if deadline.wait([future]) else silence(deadline)
+
+
+def silence(deadline: Deadline) -> Answer:
+    """The complaint about an answer that has not come."""
+    what = "no answer" if deadline.conclusive() else UNSEEN
+    return complaint(f"{what} within {min(round(deadline.elapsed(), 1), deadline.limit):g} s")
 
 
 def first(
-    pending: Mapping[str, Future[Answer]], good: Callable[[Answer], bool], until: float
+    pending: Mapping[str, Future[Answer]], good: Callable[[Answer], bool], deadline: Deadline
 ) -> list[str]:
-    """Return who has a `good` answer, GRACE after the first such; [] if nobody by `until`."""
-    waiting = set(pending.values())
-    while waiting and (seconds := until - time.monotonic()) > 0:
-        done, waiting = wait(waiting, seconds, FIRST_COMPLETED)
-        if any(good(future.result()) for future in done):
-            wait(waiting, GRACE)
+    """Return who has a `good` answer, soon after the first such; [] if nobody by the deadline."""
+    while True:
+        waiting = [future for future in pending.values() if not future.done()]
+        if _good(pending, good):
+            wait(waiting, min(max(GRACE, deadline.elapsed() / 2), deadline.remaining()))
             break
+        if not waiting or not deadline.wait(waiting, any_one=True):
+            break
+    return _good(pending, good)
+
+
+def _good(pending: Mapping[str, Future[Answer]], good: Callable[[Answer], bool]) -> list[str]:
     return [name for name, f in pending.items() if f.done() and good(f.result())]
+
+
+def _serves(voter: Answer) -> bool:
+    return "zk_server_state" in voter.get("mntr", "")
+
+
+def _knows(broker: Answer) -> bool:
+    return "brokers" in broker
+
+
+def _incomplete(answer: Answer) -> bool:
+    parts = [answer, *answer.get("groups", {}).values()]
+    return any(part.get("complaint") or part.get("unset") for part in parts)
 
 
 # --- ZooKeeper ---
 
 
-def voter(address: str) -> Answer:
+def voter(address: str, seconds: float = deadlines.CONNECT) -> Answer:
     """A voter's answers to `conf` and `mntr`."""
     try:
-        return {w: questions.zookeeper_answer(address, w, ONE) for w in ("conf", "mntr")}
+        return {w: questions.zookeeper_answer(address, w, seconds) for w in ("conf", "mntr")}
     except OSError as error:
         return complaint(f"{address} does not answer ({error})")
 
 
-def registry(addresses: Sequence[str], until: float | None = None) -> Answer:
+def registry(addresses: Sequence[str], until: Until = None) -> Answer:
     """What ZooKeeper holds of Kafka; only the voters at `addresses` are asked."""
     try:
         return {"nodes": nodes(addresses, left(until))}
@@ -183,10 +231,11 @@ def nodes(addresses: Sequence[str], timeout: float) -> dict[str, Any]:
     found: dict[str, Any] = {}
     try:
         client.start(timeout=timeout)
-        brokers = [f"/brokers/ids/{n}" for n in client.get_children("/brokers/ids")]
-        for path in [*brokers, "/cluster/id", "/controller", LAST_STAND]:
+        numbers = client.get_children_async("/brokers/ids").get(timeout=timeout)
+        paths = [*(f"/brokers/ids/{n}" for n in numbers), "/cluster/id", "/controller", LAST_STAND]
+        for path, answer in [(path, client.get_async(path)) for path in paths]:  # one round trip
             try:
-                found[path] = json.loads(client.get(path)[0])
+                found[path] = json.loads(answer.get(timeout=timeout)[0])
             except NoNodeError:
                 continue
     except NoNodeError:

@@ -1,7 +1,8 @@
 """Questions to Kafka, over its own protocol: each ends in time, and says why it has no answer.
 
 `bootstrap` are the brokers ("host:port") by way of which the cluster is asked, `until` is when
-(time.monotonic()) the answer must be there. Answers are plain JSON, as standfast.servers.ask says.
+the answer must be there: a Deadline, or a time.monotonic(). Without it, each request gets the time
+for a busy server. Answers are plain JSON, as standfast.servers.ask says.
 """
 
 from __future__ import annotations
@@ -12,19 +13,19 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import astuple
 from typing import Any
 
-from standfast import clients
+from standfast import clients, deadlines
 from standfast.servers import grants, passwords, questions, quotas
 from standfast.servers.topic_log import following
 
 Answer = Mapping[str, Any]
-PATIENCE = 4.0  # seconds for an answer
-ONE = 3.0  # seconds for a single server to say how it is
-READING = 1.5  # seconds to look for what a group reads next
+Until = deadlines.Deadline | float | None
 
 
-def left(until: float | None) -> float:
-    """The seconds that a question may still take."""
-    return PATIENCE if until is None else max(0.05, until - time.monotonic())
+def left(until: Until) -> float:
+    """The seconds that the next request may take."""
+    if isinstance(until, deadlines.Deadline):
+        return until.left()
+    return deadlines.answering() if until is None else max(0.05, until - time.monotonic())
 
 
 def complaint(why: object) -> dict[str, Any]:
@@ -32,19 +33,16 @@ def complaint(why: object) -> dict[str, Any]:
     return {"complaint": str(why)}
 
 
-def broker(address: str) -> Answer:
+def broker(address: str, seconds: float = deadlines.CONNECT) -> Answer:
     """The brokers that one broker knows."""
     try:
-        return {
-            "brokers": {
-                str(n): at for n, at in questions.kafka_metadata(address, ONE).brokers.items()
-            }
-        }
+        known = questions.kafka_metadata(address, seconds).brokers
+        return {"brokers": {str(n): at for n, at in known.items()}}
     except OSError as error:
         return complaint(f"{address} does not answer ({error})")
 
 
-def topics(bootstrap: Sequence[str], until: float | None = None) -> Answer:
+def topics(bootstrap: Sequence[str], until: Until = None) -> Answer:
     """Return every topic with its partitions and settings. "unset" is why the settings could not be
     read: a broker reads them from ZooKeeper, which needs a quorum. With TLS there are also "grants"
     ([principal, kind, name, operation]), "quotas" ([principal, what, most]) and "passwords" (the
@@ -109,7 +107,7 @@ def _topic_settings(admin: Any, names: list[str], seconds: float) -> dict[str, A
     return found
 
 
-def overrides(broker_id: int, bootstrap: Sequence[str], until: float | None = None) -> Answer:
+def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> Answer:
     """Return a broker's dynamic settings, or a complaint. The broker itself is asked."""
     from confluent_kafka import KafkaException
     from confluent_kafka.admin import ConfigResource, ConfigSource
@@ -126,7 +124,7 @@ def overrides(broker_id: int, bootstrap: Sequence[str], until: float | None = No
 
 
 def groups(
-    readers: Mapping[str, Sequence[str]], bootstrap: Sequence[str], until: float | None = None
+    readers: Mapping[str, Sequence[str]], bootstrap: Sequence[str], until: Until = None
 ) -> dict[str, Any]:
     """Return {"groups": each group's offsets, "ends": the high watermarks}; `readers` are the
     groups, each with the topics that it reads.
@@ -149,16 +147,17 @@ def groups(
     return {"groups": found, "ends": tails}
 
 
-def _ends(names: list[str], bootstrap: Sequence[str], until: float | None) -> Answer:
+def _ends(names: list[str], bootstrap: Sequence[str], until: Until) -> Answer:
     from confluent_kafka import KafkaException, TopicPartition
     from confluent_kafka.admin import OffsetSpec
 
     admin = clients.admin(bootstrap)
     try:
         found = admin.list_topics(timeout=left(until)).topics
+        # The library would wait for a missing leader until the time is up.
         places = [
-            TopicPartition(name, p) for name in names if name in found
-            for p in found[name].partitions
+            TopicPartition(name, p.id) for name in names if name in found
+            for p in found[name].partitions.values() if p.leader >= 0
         ]  # fmt: skip
         newest: Any = OffsetSpec.latest()  # type: ignore[no-untyped-call]
         latest = dict.fromkeys(places, newest)
@@ -181,7 +180,7 @@ def _group(
     reads: Sequence[str],
     ends: Mapping[str, Mapping[str, int]],
     bootstrap: Sequence[str],
-    until: float | None,
+    until: Until,
 ) -> Answer:
     from confluent_kafka import KafkaException, TopicPartition
 
@@ -202,7 +201,7 @@ def _group(
                 # Never committed: it reads from the log's start (auto.offset.reset=earliest).
                 start = place.offset if place.offset >= 0 else -2  # OFFSET_BEGINNING
                 behind.append(TopicPartition(place.topic, place.partition, start))
-        ahead = following(client, behind, min(READING, left(until)))
+        ahead = following(client, behind, left(until))
         stored = [one.stored for one in ahead.values() if one.stored is not None]
         held: dict[str, dict[str, int]] = {}
         for (topic, number), one in ahead.items():
@@ -221,7 +220,7 @@ def _group(
 
 
 def _opened(
-    held: Mapping[str, Mapping[str, int]], bootstrap: Sequence[str], until: float | None
+    held: Mapping[str, Mapping[str, int]], bootstrap: Sequence[str], until: Until
 ) -> list[int]:
     """When (Unix ms) the open transactions at these offsets began."""
     from confluent_kafka import TopicPartition
@@ -231,7 +230,7 @@ def _opened(
     client = clients.reader("standfast-reading", bootstrap, isolation_level="read_uncommitted")
     try:
         places = [TopicPartition(t, int(p), at) for t, of in held.items() for p, at in of.items()]
-        found = following(client, places, min(READING, left(until))).values()
+        found = following(client, places, left(until)).values()
         return [one.stored for one in found if one.stored is not None]
     finally:
         client.close()

@@ -2,7 +2,8 @@
 
 Each question opens a connection of its own, so that the server's acceptor is asked as well; only
 those of Kept share one. Each ends within its time-out, whatever the server does. An answer that
-does not come, or makes no sense, raises OSError (TimeoutError where the time ran out).
+does not come, or makes no sense, raises OSError (TimeoutError where the time ran out). Callers give
+the time-out for a fast link; standfast.deadlines adds the round trips of a slow one.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from standfast import clients
+from standfast import clients, deadlines
 from standfast.servers.answer import CORRELATION, Answer
 
 if TYPE_CHECKING:
@@ -101,7 +102,7 @@ def machines_that_answer(addresses: Sequence[str], timeout: float) -> list[str]:
 
     def connect(address: str, timeout: float) -> None:
         with suppress(ConnectionError):
-            clients.connection(address, timeout).close()
+            clients.connection(address, deadlines.stretched(timeout, 2)).close()
 
     return list(each(connect, {address: address for address in addresses}, timeout))
 
@@ -247,12 +248,13 @@ def disk_write(directory: str) -> None:
 def _asked(
     address: str, timeout: float, anybody: bool = False
 ) -> Iterator[tuple[socket.socket, float]]:
-    deadline = time.monotonic() + timeout
+    began, timeout = time.monotonic(), deadlines.stretched(timeout)
+    deadline = began + timeout
     try:
         with clients.connection(address, timeout, anybody) as sock:
             yield sock, deadline
     except TimeoutError as error:
-        raise TimeoutError(f"no answer within {timeout:.2g} s") from error
+        raise TimeoutError(f"no answer within {round(time.monotonic() - began, 1):g} s") from error
     except OSError as error:
         # Without "[Errno 111]": these words end up in sentences for people.
         raise ConnectionError(error.strerror or str(error)) from error

@@ -22,6 +22,7 @@ from cluster.model import Cluster
 from cluster.observed.snapshot import Answer, snapshot
 from cluster.status.verdict import verdict
 from standfast.__main__ import main as standfast
+from standfast.deadlines import Deadline
 from standfast.servers import ask as servers
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
@@ -81,9 +82,11 @@ def test_what_never_answers_is_not_waited_for_longer_than_allowed(silent: int) -
     began = time.monotonic()
     answers = ask.everything(here(silent, silent), {}, PARTS, seconds=1)
     assert time.monotonic() - began < 3
-    assert all("no answer within 1 s" in why for why in complaints(answers, "voters"))
+    assert all("not seen within 1 s" in why for why in complaints(answers, "voters"))
     lab = verify_base.lab()
-    assert verdict(lab, snapshot(answers), {}, {}).state == "down"
+    found = verdict(lab, snapshot(answers), {}, {})
+    assert (found.state, found.unknown) == ("degraded", True)
+    assert found.next.startswith("fab status --wait")
 
 
 def test_only_the_parts_that_were_asked_for_are_answered(closed: int) -> None:
@@ -101,14 +104,14 @@ def test_the_first_good_answer_is_enough() -> None:
     never: Future[Answer] = Future()
     pending = {"a": done({"complaint": "no"}), "b": never, "c": done({"brokers": {}})}
     began = time.monotonic()
-    assert servers.first(pending, lambda a: "brokers" in a, began + 30) == ["c"]
+    assert servers.first(pending, lambda a: "brokers" in a, Deadline(30)) == ["c"]
     assert time.monotonic() - began < 5
 
 
 def test_nobody_by_the_deadline_is_nobody() -> None:
     never: Future[Answer] = Future()
     pending = {"a": done({"complaint": "no"}), "b": never}
-    assert servers.first(pending, lambda a: "brokers" in a, time.monotonic() + 0.2) == []
+    assert servers.first(pending, lambda a: "brokers" in a, Deadline(0.2)) == []
 
 
 def test_what_a_machine_prints_and_nobody_can_read_is_a_complaint() -> None:
@@ -191,7 +194,7 @@ def test_what_only_this_controller_does_not_reach_is_not_called_down(
         raise OSError("kafka1: `standfast ask` ended with 2: no such subcommand")
 
     found = verdict(LAB, snapshot(by_ssh(monkeypatch, closed, older)), {}, {})
-    assert found.headline == "degraded: whether anything can be written, nobody could say"
+    assert found.headline == "unknown: whether anything can be written, nobody could say"
     assert "though Kafka runs on kafka1, kafka2 and kafka3" in found.line
     assert "open ports 9092 and 2181" in found.next
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import connect
-from connect import ssh
+from standfast import deadlines
 from tests.unit import verify_base
 from tests.unit.ssh_base import acting_on
 
@@ -32,7 +32,7 @@ def test_a_machine_that_hangs_is_one_sentence_without_a_traceback(
             databases={},
         )
         with acting_on(cluster):
-            monkeypatch.setattr(ssh, "CONNECT_SECONDS", 0.3)
+            monkeypatch.setattr(deadlines, "ANSWER", 0.3)
             with pytest.raises(OSError, match="hangs: cannot be asked over SSH") as error:
                 connect.run(cluster, "hangs", "true", 1)
     assert "\n" not in str(error.value)
