@@ -72,7 +72,7 @@ class Cluster(Turns):
     def _servers(self) -> Seen:
         host = self._host
         modes = questions.each(questions.zookeeper_mode, host.voters, PEER)
-        brokers = questions.each(questions.kafka_metadata, host.brokers, PEER)
+        brokers, asked_all = _brokers(host, modes)
         partitions, controller, lowered = None, None, LAST_STAND.exists()
         if brokers:
             # The local broker knows as much as any other, and is the nearest.
@@ -95,8 +95,11 @@ class Cluster(Turns):
             "cluster_state": figures.rung(seen, partitions or {}, host.ids, lowered),
             "clock_error_seconds": seen.clock,
         }
+        if not asked_all:  # a registered broker may hang: the voters' machines report the cluster
+            del own["cluster_state"]
         found = [sample(name, value) for name, value in own.items() if value is not None]
-        found += figures.of_servers(seen, partitions or {}, host.ids, controller)
+        if asked_all:
+            found += figures.of_servers(seen, partitions or {}, host.ids, controller)
         publish("cluster", found)
         return seen
 
@@ -110,6 +113,19 @@ class Cluster(Turns):
             return []
         brokers = ",".join(at for name, at in self._host.brokers.items() if seen.brokers[name])
         return _printed([*STANDFAST, "canary", brokers, topic, str(count)]) or [None] * count
+
+
+def _brokers(host: Host, voters: Mapping[str, str]) -> tuple[dict[str, questions.Metadata], bool]:
+    """Return the live brokers' metadata, and whether each was asked. The first two machines that
+    answer raise the cluster's alarms. While two `voters` answer, a host without a voter therefore
+    asks only its own broker, and counts the registered ones as alive.
+    """
+    if host.name not in host.voters and host.name in host.brokers and len(voters) >= 2:
+        with suppress(OSError):
+            own = questions.kafka_metadata(host.brokers[host.name], PEER)
+            alive = [n for n in host.brokers if n == host.name or host.ids.get(n) in own.brokers]
+            return dict.fromkeys(alive, own), False
+    return questions.each(questions.kafka_metadata, host.brokers, PEER), True
 
 
 def asked(host: Host, program: Sequence[str]) -> dict[str, Any]:

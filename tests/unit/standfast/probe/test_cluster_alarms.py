@@ -175,6 +175,16 @@ def test_a_look_asks_every_server_and_an_answer_that_does_not_come_is_none() -> 
     assert partitions["trades-0"].leader > 0
 
 
+def test_a_host_without_a_voter_asks_only_its_own_broker_while_two_voters_answer() -> None:
+    kafka = Kafka()
+    brokers = {"kafka1": "127.0.0.1:1", "kafka4": kafka.bootstrap}
+    host = Host("kafka4", 2.0, {}, brokers=brokers, ids={"kafka1": 1, "kafka4": 4})
+    alive, asked_all = cluster_seen._brokers(host, {"kafka1": "leader", "kafka2": "follower"})
+    assert (list(alive), asked_all) == (["kafka1", "kafka4"], False)
+    alive, asked_all = cluster_seen._brokers(host, {"kafka2": ""})
+    assert (list(alive), asked_all) == (["kafka4"], True)
+
+
 def test_how_long_records_wait_is_asked_in_a_process_of_its_own() -> None:
     kafka = Kafka()
     kafka.send("trades", b"1", b"2")
