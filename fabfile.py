@@ -77,13 +77,14 @@ def patch(_: Connection, host: str, yes: bool = False, wait: int = 600, without:
     help={
         "json": "print one JSON object in place of the screen",
         "watch": "look again every two seconds, until Ctrl-C",
+        "wait": "seconds at most to wait for slow answers (default: 120)",
     }
 )
-def status(_: Connection, json: bool = False, watch: bool = False) -> None:
+def status(_: Connection, json: bool = False, watch: bool = False, wait: float = 120.0) -> None:
     """How the cluster is, and what to do next. Ends with 0: full, 1: anything else."""
     from tasks.status import status
 
-    sys.exit(status.main(as_json=json, watch=watch))
+    sys.exit(status.main(as_json=json, watch=watch, wait=wait))
 
 
 SINCE = "from when on: 2026-11-24T02:00, or 30m, 2h, 3d ago"
