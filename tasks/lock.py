@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING
 import connect
 from cluster.files.layout import RUN
 from cluster.model import Cluster
+from standfast.deadlines import answering
 from tasks import run_on
 
 if TYPE_CHECKING:
@@ -204,7 +205,7 @@ class Lock:
 
 def _lock(cluster: Cluster, name: str, doing: str) -> Channel:
     channel = connect.session(cluster, name)
-    channel.settimeout(ANSWER)
+    channel.settimeout(answering())
     holder = shlex.quote(f"{doing} by {me()}")
     channel.exec_command(
         f"sudo -n bash -c {shlex.quote(SCRIPT)} lock {holder} {shlex.quote(revision())}"

@@ -7,9 +7,8 @@ from collections.abc import Iterable, Mapping
 import connect
 from cluster.model import Cluster
 from cluster.observed.seen import TopicsSeen
+from standfast.deadlines import CONNECT, answering, stretched
 from standfast.servers.ask_kafka import words
-
-PATIENCE = 5.0  # seconds for an answer
 
 
 class Declined(Exception):
@@ -39,8 +38,8 @@ def _alter(cluster: Cluster, kind: str, name: str, settings: Mapping[str, str | 
     resource = ConfigResource(ConfigResource.Type[kind], name, incremental_configs=entries)
     admin = connect.admin(cluster)
     try:
-        asked = admin.incremental_alter_configs([resource], request_timeout=PATIENCE)
-        asked[resource].result(PATIENCE + 1)
+        asked = admin.incremental_alter_configs([resource], request_timeout=answering())
+        asked[resource].result(answering() + 1)
     except (KafkaException, TimeoutError) as error:
         raise Declined(words(error)) from None
 
@@ -67,6 +66,6 @@ def elect(cluster: Cluster, partitions: Iterable[tuple[str, int]]) -> None:
     admin = connect.admin(cluster)
     try:
         # No request_timeout: confluent-kafka 2.16 fails on it with a SystemError.
-        admin.elect_leaders(ElectionType.PREFERRED, astray).result(PATIENCE)
+        admin.elect_leaders(ElectionType.PREFERRED, astray).result(stretched(CONNECT))
     except (KafkaException, TimeoutError):
         return

@@ -23,6 +23,7 @@ from cluster.files.render import Artifacts
 from cluster.health.finding import Finding
 from cluster.model import Cluster, Collector, Host
 from cluster.settings.values import producer_settings
+from standfast import deadlines
 from tests.verify import machines
 
 CODECS = ("snappy", "zstd")
@@ -104,7 +105,7 @@ def _send(cluster: Cluster, flight: Flight, codec: str) -> dict[int, str]:
     unsent = dict.fromkeys(flight.partitions, f"{codec}: nothing within {ACKNOWLEDGED:g} s")
     try:
         producer = connect.producer(cluster, {**settings, "compression.type": codec})
-        found = producer.list_topics(topic, timeout=ACKNOWLEDGED / 2).topics[topic]
+        found = producer.list_topics(topic, timeout=deadlines.answering()).topics[topic]
     except KafkaException as error:
         return dict.fromkeys(unsent, f"no broker answers: {error.args[0].str()}")
     if found.error is not None:
@@ -131,7 +132,7 @@ def _send(cluster: Cluster, flight: Flight, codec: str) -> dict[int, str]:
             partition=partition,
             on_delivery=acknowledged,
         )
-    if producer.flush(ACKNOWLEDGED):
+    if producer.flush(deadlines.stretched(ACKNOWLEDGED)):
         producer.purge()
     return unsent
 

@@ -20,6 +20,7 @@ from cluster.model import Cluster, Collector, Host, Machine, Script
 from cluster.observed import look_at, snapshot
 from cluster.observed.look_at import PLACES
 from cluster.observed.seen import ClockSeen, MachineSeen
+from standfast import deadlines
 from tests.verify.outcome import last_line
 
 SECONDS = 20  # for all that is asked of a machine at once
@@ -36,7 +37,7 @@ def remote(files: Path, name: str) -> Remote:
     return testinfra.get_host(
         f"ssh://{name}",
         ssh_config=str(files),
-        timeout=connect.CONNECT_SECONDS,
+        timeout=round(deadlines.answering()),  # ssh's ConnectTimeout covers the key exchange too
     )
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from confluent_kafka import KafkaError, KafkaException
 
 from cluster.model import Cluster
-from standfast import clients
+from standfast import clients, deadlines
 from standfast.supervision import turns
 
 ANSWER = 10.0  # seconds for one that should come
@@ -33,7 +33,7 @@ def let_in(address: str, question: bytes, authority: Path | None) -> bool:
     over TLS, trusting the file `authority`; in plaintext where that is None.
     """
     try:
-        with socket.create_connection(_place(address), PATIENCE) as plain:
+        with socket.create_connection(_place(address), deadlines.stretched(PATIENCE)) as plain:
             return _answer(plain, address, question, authority) not in (b"", ALERT)
     except OSError:
         return False
@@ -45,7 +45,7 @@ def gives_metrics(address: str, tls: bool) -> bool:
     anybody.check_hostname, anybody.verify_mode = False, ssl.CERT_NONE
     kind = partial(HTTPSConnection, context=anybody) if tls else HTTPConnection
     try:
-        with closing(kind(address, timeout=PATIENCE)) as connection:
+        with closing(kind(address, timeout=deadlines.stretched(PATIENCE))) as connection:
             connection.request("GET", "/")
             return connection.getresponse().status == HTTPStatus.OK
     except (OSError, HTTPException):
@@ -63,7 +63,7 @@ def heard(address: str, authority: Path | None) -> bool:
         except OSError:  # a firewall, or nobody: voters follow at the leader's port alone
             return False
         with plain:
-            plain.settimeout(WAITS)
+            plain.settimeout(deadlines.stretched(WAITS, 3))
             try:
                 _answer(plain, address, BEGINS, authority)
             except TimeoutError:
@@ -104,7 +104,7 @@ def kept_out(cluster: Cluster, name: str, password: str, only: str = "") -> str:
     )  # fmt: skip
     for _ in turns(ANSWER, 0):  # each question waits by itself
         try:
-            admin.list_topics(timeout=PATIENCE)
+            admin.list_topics(timeout=deadlines.stretched(PATIENCE))
             return ""
         except KafkaException as error:
             admin.poll(0)
