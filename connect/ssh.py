@@ -172,7 +172,7 @@ def _opened(cluster: Cluster, name: str) -> Connection:
             _at_once(name, sock, deadlines.connecting)
         # A frozen host accepts connections, but never answers on them.
         connection.connect_timeout = seconds = deadlines.answering()
-        connection.connect_kwargs |= {"banner_timeout": seconds, "auth_timeout": seconds}
+        connection.connect_kwargs.update(banner_timeout=seconds, auth_timeout=seconds)
         connection.open()
         unless_open.pop_all()
     connection.transport.set_keepalive(600)  # finds a machine that died under an audit
