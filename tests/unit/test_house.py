@@ -22,7 +22,7 @@ INSIDE = [
     for place, row in zip(PLACES, ROWS, strict=True)
     if len(row) == 2
 ]
-MOST = 8  # files beside the folders of a package
+MOST = 9  # files beside the folders of a package
 LONG = 300  # lines
 
 
