@@ -33,6 +33,7 @@ ENSEMBLE = "/etc/standfast/ensemble/record.json"
 IDENTITIES = SETS / "identity"
 REPLACEMENT = "/var/lib/standfast/replacement.json"
 ZOOKEEPER = Path("/var/lib/zookeeper")
+MEMBERSHIP = SETS / "membership.json"
 ALERTS = Path("/var/lib/standfast/alert/state.json")
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
 RULES = "nft -st list table inet standfast"  # -st: without counters and refused addresses
@@ -344,6 +345,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "ensemble": record(ENSEMBLE),
         "alarms": alarms(),
         "identities": identities(),
+        "membership": text(MEMBERSHIP),
         "firewall": firewall(asked["firewall"]) if asked.get("firewall") else None,
     }
 

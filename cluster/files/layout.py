@@ -12,6 +12,7 @@ PROGRAMS = "/opt/standfast"  # the archives, unpacked
 OURS = f"{PROGRAMS}/host/current"  # a link to the newest version of our own programs
 STANDFAST = f"{OURS}/bin/standfast"
 IDENTITIES = f"{SETS}/identity"  # a folder for each identity, in a cluster with TLS
+MEMBERSHIP = f"{SETS}/membership.json"  # which cluster the machine belongs to
 
 KAFKA = "/var/lib/kafka"  # the disk of a broker
 DATA = f"{KAFKA}/data"  # its log

@@ -314,6 +314,7 @@ class MachineSeen:
     firewall: FirewallSeen | None = None  # None where the inventory has none
     peers: tuple[tuple[str, int], ...] = ()  # who is connected from elsewhere, and to which port
     consumer_units: tuple[str, ...] = ()  # those installed, also where the inventory lacks them
+    membership: str = ""  # its record of its cluster, for cluster.renewal.membership
 
     def set_of(self, service: str) -> SetSeen:
         """The sets of a service; an empty SetSeen where the machine has none."""
