@@ -4,9 +4,11 @@
            cluster.key       and cluster.crt, applications.key, applications.crt
            operator/         the identity of whoever works here
            feed/             and that of an application (`fab identity`)
+           cluster.json      which cluster the folder belongs to
            next/             the authorities that take over (`fab authority`)
+           lost/             the certificates of those whose keys are lost (`fab authority --lost`)
 
-All of it is made on first use, unless a company's certificates lie there.
+The first deploy makes the authorities, unless a company's certificates lie there.
 Who has the folder can become anybody in the cluster.
 """
 
@@ -18,6 +20,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -28,6 +31,7 @@ from cryptography.hazmat.primitives import serialization
 from cluster import fields
 from cluster.model import Cluster, Security
 from cluster.renewal import certificates, commands
+from cluster.renewal import folder as folders
 from cluster.renewal.certificates import (
     AUTHORITIES,
     LIFE,
@@ -41,7 +45,7 @@ from cluster.renewal.certificates import (
 from cluster.security import identities
 from cluster.security.identities import CLUSTER, OWN, Identity
 from cluster.settings.values import FEED
-from connect import signing
+from connect import handshake, signing
 
 PASSPHRASE = "passphrase"
 
@@ -148,15 +152,43 @@ class Authority:
         return key
 
 
-def of(cluster: Cluster) -> Authority:
-    """Return a secured cluster's authorities, after making them if needed. Raises OSError."""
+def load(cluster: Cluster) -> Authority:
+    """Return a secured cluster's authorities. Raises OSError if the folder holds none, or is
+    another cluster's.
+    """
     assert cluster.security
-    folder = cluster.security.authority
-    _provide(cluster.security, folder, cluster.name)
-    try:
-        return Authority(cluster.security, certificates.authorities(folder))
-    except OSError as error:
-        raise OSError(f"{error.filename} cannot be read ({error.strerror})") from None
+    path = cluster.security.authority
+    folders.check_claim(cluster, path)
+    if (found := folders.read(path)) is None:
+        raise OSError(missing(path))
+    _check(path)
+    return Authority(cluster.security, found.certificates)
+
+
+def missing(folder: Path) -> str:
+    """The sentence on a folder that holds no authority."""
+    return (
+        f"{folder} holds no authority. The first deploy makes one; for a cluster that runs, "
+        "restore the folder, or else: fab authority --lost"
+    )
+
+
+def of(cluster: Cluster) -> Authority:
+    """As `load`, but make the authorities if there are none. Call it only for a cluster whose
+    machines hold no certificate yet.
+    """
+    assert cluster.security
+    _provide(cluster.security, cluster.security.authority, cluster.name)
+    return load(cluster)
+
+
+def claim(cluster: Cluster) -> None:
+    """Note in the folder which cluster it belongs to. A read-only folder stays as it is."""
+    assert cluster.security
+    file, text = cluster.security.authority / folders.CLAIM, folders.claim(cluster)
+    with suppress(OSError):
+        if not file.exists() or _read(file) != text:
+            write(file.parent, {file.name: text})
 
 
 def successors(cluster: Cluster) -> Path:
@@ -166,6 +198,7 @@ def successors(cluster: Cluster) -> Path:
     assert cluster.security
     folder = cluster.security.authority / NEXT
     _provide(cluster.security, folder, cluster.name)
+    _check(folder)
     if not (folder / "believed").exists():
         paths = [of / f"{name}.crt" for of in (folder.parent, folder) for name in AUTHORITIES]
         names = {x509.load_pem_x509_certificate(_read(path).encode()).subject for path in paths}
@@ -176,6 +209,7 @@ def successors(cluster: Cluster) -> Path:
             tried = Authority(cluster.security, certificates.authorities(place), place)
             for one in (*server, identities.application(cluster, FEED)):
                 tried.files(one)
+        handshake.trial(cluster, tried.files, folder)
     return folder
 
 
@@ -193,7 +227,7 @@ def retire(folder: Path) -> None:
 
 
 def operator(cluster: Cluster) -> Path:
-    """The folder with the operator's identity. Raises OSError."""
+    """The folder with the operator's identity. Makes authorities as `of` does. Raises OSError."""
     return of(cluster).kept(identities.operator(cluster))
 
 
@@ -206,9 +240,12 @@ def write(folder: Path, files: Mapping[str, str]) -> None:
 
 
 def _provide(security: Security, folder: Path, cluster: str) -> None:
-    """Make sure that a folder has two different authorities. Raises OSError."""
-    if not (folder / f"{CLUSTER}.crt").exists() and not security.sign:
-        _make(security, folder, cluster)
+    if not folders.exists(folder) and not security.sign:
+        make(security, folder, cluster, first=folder == security.authority)
+
+
+def _check(folder: Path) -> None:
+    """Raise OSError unless a folder has two different authorities."""
     keys = []
     for path in (folder / f"{name}.crt" for name in AUTHORITIES):
         try:
@@ -219,10 +256,11 @@ def _provide(security: Security, folder: Path, cluster: str) -> None:
         raise OSError(f"{folder} must hold two authorities: ZooKeeper lets in whom {CLUSTER} signs")
 
 
-def _make(security: Security, folder: Path, cluster: str) -> None:
-    """Make the authorities' keys, all or none: another command may be making them too."""
-    first = folder == security.authority
-    own = first and not security.passphrase
+def make(security: Security, folder: Path, cluster: str, first: bool) -> None:
+    """Make the authorities' keys, all or none: another command may be making them too. `first`
+    says that the cluster had none before.
+    """
+    own = folder == security.authority and not security.passphrase
     phrase = secrets.token_urlsafe(32) if own else passphrase(security)
     folder.parent.mkdir(parents=True, exist_ok=True)
     new = Path(tempfile.mkdtemp(prefix=f".{folder.name}-", dir=folder.parent))  # mode 0700

@@ -16,6 +16,7 @@ from cluster.inventory.load import load
 from cluster.model import Cluster, Securing
 from cluster.problems import InventoryError, no_such
 from cluster.securing import stages
+from cluster.security.identities import CLUSTER, operator
 from cluster.voters import between
 from connect import quick
 from lab.machine import LabError, enter
@@ -90,6 +91,16 @@ def become_operator(of: Cluster) -> None:
         os.environ[clients.IDENTITY] = str(own) if of.tls else ""
 
 
+def _without_authority(of: Cluster, folder: Path) -> None:
+    """Go on with SSH alone: only the machines know whether the folder is lost or not made yet. A
+    first deploy puts the operator's identity where this process will look for it.
+    """
+    from connect import authority
+
+    print(f"standfast: {authority.missing(folder)}", file=sys.stderr, flush=True)
+    os.environ[clients.IDENTITY] = str(folder / operator(of).name) if of.tls else ""
+
+
 def moving() -> bool:
     """Whether this is a step of `fab move-voter`."""
     return VOTERS in os.environ
@@ -100,7 +111,8 @@ def begin(doing: str) -> Cluster:
     """Begin a command: load the inventory, print what it acts on, and enter a lab's network.
 
     `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
-    operator's identity cannot be made, or a machine that --without names can be reached.
+    operator's identity cannot be made, or a machine that --without names can be reached. It never
+    makes an authority.
     """
     quick.start()
     found = cluster()
@@ -110,7 +122,10 @@ def begin(doing: str) -> Cluster:
     away += f", at {stages.named(found.stage)}" if found.securing else ""
     print(f"standfast: {doing} {found.name} ({shown}): {names}{away}", file=sys.stderr, flush=True)
     try:
-        become_operator(found)
+        if found.security and not (found.security.authority / f"{CLUSTER}.crt").exists():
+            _without_authority(found, found.security.authority)
+        else:
+            become_operator(found)
     except OSError as error:
         die(f"{shown}: security.authority: {error}")
     if found.lab:

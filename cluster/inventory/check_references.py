@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterable
+from itertools import takewhile
 from pathlib import Path
 
 from cluster import fields
@@ -222,12 +223,20 @@ def _requirements(d: Draft, place: str, file: Path) -> None:
 
 
 def _revoked(d: Draft) -> None:
-    known = [FEED, *d.consumers, *d.applications]
-    for index, name in enumerate(d.security.revoked if d.security else ()):
-        own = d.applications.get(name)
+    """Refuse names that no certificate can have. The machines know which applications there were,
+    so a deploy checks the rest.
+    """
+    revoked = d.security.revoked if d.security else ()
+    for index, name in enumerate(revoked):
+        own, (base, dot, _) = d.applications.get(name), name.partition(".")
+        successors = [base, *(f"{base}.{number}" for number in range(2, len(revoked) + 2))]
         if own and own.password_file:
             what = f"{name} has no certificate; put another password into {own.password_file}"
-            d.problem(f"security.revoked[{index}]", what)
-        elif name.partition(".")[0] not in known:
-            what = f"{name} is no application's name{did_you_mean(name, known)}"
-            d.problem(f"security.revoked[{index}]", what)
+        elif not UNIT_NAME.fullmatch(base) or (base in RESERVED and base != FEED):
+            what = f"{name} is no application's name"
+        elif dot and name not in takewhile(revoked.__contains__, successors):
+            now = next(one for one in successors if one not in revoked)
+            what = f"{name} revokes nobody: the certificate of {base} is for {now}"
+        else:
+            continue
+        d.problem(f"security.revoked[{index}]", what)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
@@ -9,6 +10,7 @@ from pathlib import Path
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
 
@@ -16,12 +18,14 @@ LIFE = timedelta(days=365)
 LEFT = LIFE / 3  # a deploy renews a certificate with less time left
 AUTHORITIES = (CLUSTER, APPLICATIONS)
 NEXT = "next"  # the folder of the authorities that take over, inside that of the old ones
+LOST = "lost"  # the folder with the certificates of authorities whose keys are lost
 PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+\n")
 
 
 def authorities(folder: Path) -> dict[str, str]:
     """Return the signing authorities' certificates, as PEM by name. During a succession the one
-    that does not sign is trusted too, under a name such as "other cluster". Raises OSError.
+    that does not sign is trusted too, under a name such as "other cluster". The servers keep their
+    certificates of a lost authority, such as "lost cluster-1", until it is retired. Raises OSError.
     """
     found = {}
     both = (folder, folder / NEXT) if (folder / NEXT / "believed").exists() else (folder,)
@@ -29,6 +33,9 @@ def authorities(folder: Path) -> dict[str, str]:
         for place in both:
             text = (place / f"{name}.crt").read_text("ascii", "ignore").strip()
             found[name if place == signing(folder, name) else f"other {name}"] = f"{text}\n"
+        kept = name == CLUSTER and not (folder / LOST / f"{name}.signs").exists()
+        for file in sorted(folder.glob(f"{LOST}/{name}-*.crt")):
+            found[f"{LOST if kept else 'other'} {file.stem}"] = file.read_text("ascii", "ignore")
     return found
 
 
@@ -60,7 +67,8 @@ def wrong(
         return "is missing"
     if (found := loaded(files[OWN])) is None:
         return "cannot be read"
-    if not signed_by(found, authorities[identity.authority]):
+    may = (identity.authority, f"{LOST} {identity.authority}")
+    if not any(signed_by(found, pem) for name, pem in authorities.items() if name.startswith(may)):
         return "is signed by another authority"
     if found.subject.rfc4514_string() != identity.subject:
         return f"is that of {found.subject.rfc4514_string()}, should be {identity.subject}"
@@ -95,6 +103,31 @@ def loaded(pem: str) -> x509.Certificate | None:
         return None
 
 
+def key_id(pem: str) -> str:
+    """Identify the key of the first certificate in a PEM text; "" if there is none."""
+    if (found := loaded(pem)) is None:
+        return ""
+    key = found.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+    return hashlib.sha256(key).hexdigest()[:32]
+
+
+def expires_first(pem: str) -> x509.Certificate | None:
+    """The certificate in a chain that expires first; None if it has none that can be read."""
+    chain = filter(None, map(loaded, PEM.findall(f"{pem}\n")))
+    return min(chain, key=lambda one: one.not_valid_after_utc, default=None)
+
+
+def rootless(pem: str) -> bool:
+    """Whether a chain fails to lead to a self-signed root, without which librdkafka refuses it."""
+    chain = {text: own for text in PEM.findall(f"{pem}\n") if (own := loaded(text))}
+    reached = list(chain)[:1]
+    for text in reached:
+        if signed_by(chain[text], text):
+            return False
+        reached += [by for by in chain if by not in reached and signed_by(chain[text], by)]
+    return True
+
+
 def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]:
     """Return the trust files beside an identity's key, by name.
 
@@ -103,7 +136,7 @@ def beside(identity: Identity, authorities: Mapping[str, str]) -> dict[str, str]
     """
 
     def of(name: str) -> Iterable[str]:
-        for text in sorted({authorities[name], authorities.get(f"other {name}", "")}):
+        for text in sorted({pem for role, pem in authorities.items() if name in role}):
             yield from PEM.findall(text)[: 1 if identity.address else None]
 
     return {

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from cluster.files.layout import IDENTITIES
+from cluster.files.layout import IDENTITIES, MEMBERSHIP
 from cluster.roll.commands import sh
 from cluster.security.identities import OWN, Identity
 
@@ -43,21 +43,36 @@ def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
     """Put each identity's certificate and trust files beside its key."""
     commands = []
     for one, certificate, beside in signed:
-        folder = f"{IDENTITIES}/{one.name}"
-        files = {**beside, OWN: certificate}  # the certificate last: a client may use it at once
-        for name, text in files.items():
-            new = f"{folder}/.{name}"
-            key = f"{folder}/{KEY} " if name == OWN else ""
-            commands += [
-                f"rm -f {new}",
-                f"(umask 077; printf %s {shlex.quote(text)} | cat {key}- > {new})",
-                f"chgrp {one.user} {new}",
-                f"chmod 640 {new}",
-                f"sync {new}",
-                f"mv {new} {folder}/{name}",
-            ]
-        commands.append(f"rm {folder}/{KEY}")
+        # The certificate last: a client may use it at once.
+        commands += _replace(one, {**beside, OWN: certificate})
+        commands.append(f"rm {IDENTITIES}/{one.name}/{KEY}")
     return sh(*commands)
+
+
+def trust(files: Mapping[Identity, Mapping[str, str]]) -> str:
+    """Replace the identities' trust files, and leave their keys and certificates as they are."""
+    return sh(*(line for one, beside in files.items() for line in _replace(one, beside)))
+
+
+def _replace(one: Identity, files: Mapping[str, str]) -> Iterator[str]:
+    folder = f"{IDENTITIES}/{one.name}"
+    for name, text in files.items():
+        new = f"{folder}/.{name}"
+        key = f"{folder}/{KEY} " if name == OWN else ""
+        yield from (
+            f"rm -f {new}",
+            f"(umask 077; printf %s {shlex.quote(text)} | cat {key}- > {new})",
+            f"chgrp {one.user} {new}",
+            f"chmod 640 {new}",
+            f"sync {new}",
+            f"mv {new} {folder}/{name}",
+        )
+
+
+def record(text: str) -> str:
+    """Replace a machine's record of its cluster (cluster.renewal.membership)."""
+    new = f"{MEMBERSHIP}.$$"
+    return sh(f"printf %s {shlex.quote(text)} > {new}", f"sync {new}", f"mv {new} {MEMBERSHIP}")
 
 
 def forget() -> str:

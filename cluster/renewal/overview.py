@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 
 from cluster.model import Cluster, Host, Monitor, Node
-from cluster.renewal.certificates import loaded
+from cluster.renewal.certificates import expires_first, loaded, rootless
+from cluster.security.identities import CLUSTER
 
 SOON = timedelta(days=30)
 RENEW = "fab renew"
+ELSEWHERE = "elsewhere"  # stands for the machine of an application that is not on the hosts
 GOOD, DUE, BAD = 0, 2, 1  # exit codes, the better ones first
 
 
@@ -71,7 +73,7 @@ def held(
     if (own := loaded(pem)) is None:
         why = "cannot be read" if pem else "is missing"
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
-    found = [_ends(identity, own, now)]
+    found = [_ends(own.not_valid_after_utc, now, RENEW)]
     if stale:
         found.append(
             (f"its process shows another one until it restarts: {RENEW} -i {identity}", DUE)
@@ -98,9 +100,33 @@ def held(
     )
 
 
-def _ends(identity: str, own: x509.Certificate, now: datetime) -> tuple[str, int]:
-    left = own.not_valid_after_utc - now
-    do = "fab authority" if identity.endswith(" authority") else RENEW
+def authority(machine: str, name: str, pem: str, now: datetime) -> Held:
+    """Judge an authority by the certificate in its chain that expires first."""
+    identity = f"{name} authority"
+    if (own := expires_first(pem)) is None:
+        return Held(machine, identity, wrong=(f"cannot be read: restore {name}.crt",), code=BAD)
+    do = "fab authority"
+    if own != loaded(pem):
+        do = f"put the renewed chain into {name}.crt, then {RENEW}; or {do}"
+    what, code = _ends(own.not_valid_after_utc, now, do)
+    if name == CLUSTER and rootless(pem):
+        what, code = f"its chain leads to no root: complete {name}.crt, then {RENEW}", BAD
+    subject, until = own.subject.rfc4514_string(), own.not_valid_after_utc
+    return Held(machine, identity, subject, number(own), until, {}, (what,) if what else (), code)
+
+
+def handed_out(name: str, subject: str, ends: int, now: datetime) -> Held:
+    """Judge the certificate that an application elsewhere is taken to use; `ends` is its expiry
+    in Unix seconds.
+    """
+    until = datetime.fromtimestamp(ends, UTC)
+    do = f"install the folder of fab identity {name}, then fab identity {name} --installed"
+    what, code = _ends(until, now, do)
+    return Held(ELSEWHERE, name, subject, "", until, {}, (what,) if what else (), code)
+
+
+def _ends(until: datetime, now: datetime, do: str) -> tuple[str, int]:
+    left = until - now
     if left <= timedelta():
         return f"has ended: {do}", BAD
     return (f"ends within {SOON.days} days: {do}", DUE) if left < SOON else ("", GOOD)

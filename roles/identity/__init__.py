@@ -3,21 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import UTC, datetime
 
-from pyinfra import host
+from pyinfra import host, inventory
 from pyinfra.api import deploy
+from pyinfra.api.exceptions import DeployError
 
 from cluster.observed.seen import MachineSeen
-from cluster.renewal.certificates import foreign
+from cluster.renewal import folder as folders
+from cluster.renewal import membership
+from cluster.renewal.certificates import due
 from cluster.security.identities import of_machine
-from connect import authority, cluster
-from roles.identity.operations import remove, renew
+from connect import authority, cluster, handshake
+from roles.identity.operations import enroll, remove, renew
+from roles.sets.facts import read
 
 
 @deploy("Identities")
 def configure() -> None:
-    """With `security`, give an identity to every program that connects to a server."""
+    """Record the cluster; with `security`, give an identity to every program that connects to a server."""
     machine = cluster().managed[host.name]
+    looks = {one.name: read(one) for one in (*inventory.get_group("node"), host)}
+    seen = {name: found for name, found in looks.items() if found is not None}
+    # A monitor may be deployed alone, without the checks of roles/before.py.
+    if "node" not in host.groups and (found := refusals(seen)):
+        raise DeployError(f"refused, and no host was changed: {found[0]}")
+    enroll(name="Record which cluster this is", machines=seen)
     if cluster().security:
         renew(name="Make and renew the identities", wanted=of_machine(cluster(), machine))
 
@@ -30,16 +41,19 @@ def forget() -> None:
 
 
 def refusals(machines: Mapping[str, MachineSeen]) -> list[str]:
-    """Return a refusal for each machine whose certificates other authorities signed than the
-    inventory's. Machines with new certificates could not talk to those with old ones.
-    """
-    if not cluster().security:
-        return []
-
-    signs = authority.of(cluster())
-    return [
-        f"security.authority: {signs.folder} did not sign the certificates on {name}; name the "
-        "folder that did, or bring it back"
-        for name, seen in machines.items()
-        if any(foreign(files, signs.certificates) for files in seen.identities.values())
-    ]
+    """Return why the inventory or its authority folder must not be deployed on these machines."""
+    of = cluster()
+    found = membership.mismatches(of, machines) or membership.revoking_nobody(of, machines)
+    if found or not of.security or not folders.exists(of.security.authority):
+        return [str(one) for one in found]
+    try:
+        signs, now = authority.load(of), datetime.now(UTC)
+        there = {name: seen.identities for name, seen in machines.items()}
+        if any(
+            due(of_machine(of, node), there.get(name, {}), signs.certificates, now)
+            for name, node in of.present.items()
+        ):
+            handshake.trial(of, signs.files, signs.folder)
+    except OSError as error:
+        return [f"{membership.KEY}: {error}"]
+    return []

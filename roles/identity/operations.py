@@ -9,7 +9,8 @@ from pyinfra import host, logger
 from pyinfra.api import FunctionCommand, State, StringCommand, operation
 from pyinfra.api.host import Host
 
-from cluster.renewal import commands
+from cluster.renewal import commands, membership
+from cluster.renewal import folder as folders
 from cluster.renewal.certificates import due
 from cluster.security.identities import Identity
 from connect import authority, cluster
@@ -17,12 +18,41 @@ from roles.sets.facts import read
 
 
 @operation()
+def enroll(machines: membership.Machines) -> Iterator[FunctionCommand]:
+    """Write the machine's record of its cluster. The first deploy makes the authority here."""
+    seen = read(host)
+    if seen and seen.membership == _record(machines):
+        host.noop("it is recorded")
+        return
+    yield FunctionCommand(_enroll, (machines,), {})
+
+
+def _record(machines: membership.Machines) -> str:
+    security = cluster().security
+    folder = folders.read(security.authority) if security else None
+    return membership.wanted(cluster(), folder, machines).text
+
+
+def _enroll(state: State, host: Host, machines: membership.Machines) -> bool:
+    try:
+        if cluster().security:
+            authority.operator(cluster())
+            authority.claim(cluster())
+        command = StringCommand(commands.record(_record(machines)))
+    except OSError as error:
+        logger.error(f"[{host.name}] standfast: {membership.KEY}: {error}")
+        return False
+    return bool(host.run_shell_command(command, _sudo=True)[0])
+
+
+@operation()
 def renew(wanted: Sequence[Identity]) -> Iterator[FunctionCommand]:
     """Make the identities that are missing, wrong, or expire soon."""
 
-    seen, signs = read(host), authority.of(cluster())
+    seen, security = read(host), cluster().security
+    folder = folders.read(security.authority) if security else None
     there = seen.identities if seen else {}
-    missing = due(wanted, there, signs.certificates, datetime.now(UTC))
+    missing = due(wanted, there, folder.certificates, datetime.now(UTC)) if folder else wanted
     if not missing:
         host.noop("every identity is good for months")
         return
@@ -41,7 +71,7 @@ def _make(state: State, host: Host, wanted: Sequence[Identity]) -> bool:
         return f"{output.stdout}\n"
 
     try:
-        authority.of(cluster()).give(wanted, run)
+        authority.load(cluster()).give(wanted, run)
     except OSError as error:
         logger.error(f"[{host.name}] standfast: no identity could be made: {error}")
         return False

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +40,8 @@ def main(to: str, recipient: str) -> int:
         connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
     try:
         backup, silent = taken(cluster)
+        keys = authority_files(cluster) if recipient else {}
+        backup = replace(backup, files={**backup.files, **keys})
         content = archive.pack(backup)
         if archive.unpack(content, str(file)) != backup:
             raise OSError("what was packed is not what was read")
@@ -59,6 +62,10 @@ def main(to: str, recipient: str) -> int:
     console.print(f"  which sets run on {listed(backup.sets)}")
     for name, why in silent.items():
         console.print(f"  not those of {name}: {why}", style="yellow", markup=False)
+    if keys:
+        console.print("  the authority folder: whoever decrypts this can be anybody in the cluster")
+    elif cluster.security:
+        console.print("  not the authority folder: keep a copy of it; --recipient includes it")
     if recipient:
         console.print(f"It was read back, then encrypted for {recipient}", markup=False)
     else:
@@ -94,6 +101,16 @@ def files(cluster: Cluster) -> dict[str, bytes]:
     for script in cluster.consumers.values():
         if isinstance(script, Script):
             paths += [connect.ROOT / path for path in (*script.files, script.requirements) if path]
+    return _read(paths)
+
+
+def authority_files(cluster: Cluster) -> dict[str, bytes]:
+    """Read the authority folder; only an encrypted backup may hold it. Raises OSError."""
+    paths = sorted(cluster.security.authority.rglob("*")) if cluster.security else []
+    return _read([path for path in paths if path.is_file()])
+
+
+def _read(paths: list[Any]) -> dict[str, bytes]:
     found = {}
     for path in filter(None, paths):
         inside = path.is_relative_to(connect.ROOT)

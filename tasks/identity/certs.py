@@ -26,6 +26,7 @@ from rich.text import Text
 
 import connect
 from cluster.model import Cluster
+from cluster.renewal import folder as folders
 from cluster.renewal.overview import BAD, DUE, Held, worst
 from tasks import console
 from tasks.identity import look
@@ -45,13 +46,15 @@ def main(as_json: bool) -> int:
     return code
 
 
-def begun(task: str, doing: str) -> Cluster:
+def begun(task: str, doing: str, may_be_lost: bool = False) -> Cluster:
     """Return the cluster. Exit with 2 if it has no `security`, with 1 if it is not on TLS yet."""
     cluster = connect.begin(doing)
     if not cluster.security:
         connect.die(f"{task}: {cluster.name} has no `security`: there are no certificates", code=2)
     if not cluster.tls:
         connect.die(f"{task}: the servers do not all speak TLS yet; next: fab secure")
+    if not may_be_lost and not folders.exists(cluster.security.authority):
+        connect.die(f"{task}: there is no authority; next: fab status")
     return cluster
 
 

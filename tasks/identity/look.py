@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
 import connect
 import tasks
 from asking import ask, shown
+from cluster.files.render import FileSet
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
 from cluster.observed.snapshot import snapshot
-from cluster.renewal.certificates import foreign
-from cluster.renewal.overview import Held, held, listeners
+from cluster.renewal import commands, membership, overview
+from cluster.renewal import folder as folders
+from cluster.renewal.overview import BAD, Held, handed_out, held, listeners
 from cluster.security import identities
 from cluster.security.identities import APPLICATIONS, CLUSTER, OWN, Identity
 from connect import authority
@@ -29,11 +31,13 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
     """Return all certificates, this controller's first, and by machine why it could not be asked.
     With `processes`, also check that each consumer has read its own, which takes some seconds.
     """
-    seen = _machines(cluster)
+    seen = ask_machines(cluster)
     serve = servers(cluster, seen.machines)
     needs = machines.look(cluster, seen.machines.keys() & cluster.nodes.keys() if processes else ())
     now, unasked = datetime.now(UTC), dict(seen.unasked)
-    found = here(cluster, now)
+    found = here(cluster, now) + elsewhere(cluster, seen, now)
+    for other in membership.mismatches(cluster, seen.machines):
+        found.append(Held(HERE, other.key, wrong=(f"{other.what}: {other.do}",), code=BAD))
     for name, machine in seen.machines.items():
         answer, need = serve[name], needs.get(name)
         if isinstance(answer, OSError) or isinstance(need, OSError):
@@ -49,22 +53,43 @@ def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], di
     return found, unasked
 
 
-def held_by(cluster: Cluster) -> Snapshot:
-    """Return a snapshot of the machines' certificates. Raises OSError if this controller's
-    authorities did not sign them: new certificates from here would lock everybody else out.
+def held_by(cluster: Cluster, fixes: str = "") -> Snapshot:
+    """Return a snapshot of the machines. Exit if the inventory or its authority folder is not
+    theirs: new certificates from here would lock everybody else out. `fixes` is the caller's
+    command; what that command is the remedy for does not count.
     """
-    signs, seen = authority.of(cluster), _machines(cluster)
-    for name, machine in seen.machines.items():
-        if any(foreign(files, signs.certificates) for files in machine.identities.values()):
-            raise OSError(
-                f"{signs.folder} did not sign the certificates on {name}: get the one that did"
-            )
+    seen = ask_machines(cluster)
+    if found := [one for one in membership.mismatches(cluster, seen.machines) if one.do != fixes]:
+        connect.die("\n".join(f"refused: {one}" for one in found))
     return seen
 
 
-def _machines(cluster: Cluster) -> Snapshot:
-    names = cluster.there(cluster.managed)
-    return snapshot(ask.everything(cluster, {n: [] for n in names}, ["machines"], False))
+def ask_machines(cluster: Cluster, *more: str) -> Snapshot:
+    """Take a snapshot of the machines' identities and records, and of `more` parts."""
+    sets = {name: [FileSet("base", None, "root", {})] for name in cluster.there(cluster.managed)}
+    return snapshot(ask.everything(cluster, sets, ["machines", *more], False))
+
+
+def enroll(
+    cluster: Cluster, seen: membership.Machines, installed: Collection[str] = ()
+) -> dict[str, str | OSError]:
+    """Bring the folder's and the machines' records up to date; `installed` is as for
+    membership.wanted. Return the outcome on each machine that had to change.
+    """
+    folder = folders.read(authority.load(cluster).folder)
+    text, held = membership.wanted(cluster, folder, seen, installed).text, membership.holders(seen)
+    if held:
+        authority.claim(cluster)
+    names = [name for name, machine in held.items() if machine.membership != text]
+    return tasks.run_on(cluster, names, commands.record(text))
+
+
+def elsewhere(cluster: Cluster, seen: Snapshot, now: datetime) -> list[Held]:
+    """Return the certificates that applications elsewhere are taken to use."""
+    folder = folders.read(authority.load(cluster).folder)
+    ends = membership.wanted(cluster, folder, seen.machines).handed_out
+    known = (identities.application(cluster, name) for name in identities.applications(cluster))
+    return [handed_out(i.name, i.subject, ends[i.common], now) for i in known if i.common in ends]
 
 
 def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError]:
@@ -79,16 +104,16 @@ def servers(cluster: Cluster, names: Iterable[str]) -> dict[str, Shown | OSError
 
 def here(cluster: Cluster, now: datetime) -> list[Held]:
     """Return the authorities' certificates, and those of the identities on this controller."""
-    signs = authority.of(cluster)
-    own = [(f"{name} authority", signs.certificates[name]) for name in (CLUSTER, APPLICATIONS)]
-    own += [(i.name, (signs.folder / i.name / OWN).read_text("ascii")) for i in kept(cluster)]
-    return [held(HERE, name, pem, now) for name, pem in own]
+    signs = authority.load(cluster)
+    own = [overview.authority(HERE, n, signs.certificates[n], now) for n in (CLUSTER, APPLICATIONS)]
+    kept_here = [(i.name, (signs.folder / i.name / OWN).read_text("ascii")) for i in kept(cluster)]
+    return own + [held(HERE, name, pem, now) for name, pem in kept_here]
 
 
 def kept(cluster: Cluster) -> list[Identity]:
     """The identities that lie on this controller: the operator's, and those of applications that
     `fab identity` made.
     """
-    folder = authority.of(cluster).folder
+    folder = authority.load(cluster).folder
     known = [identities.application(cluster, name) for name in identities.applications(cluster)]
     return [identities.operator(cluster), *(i for i in known if (folder / i.name / OWN).exists())]

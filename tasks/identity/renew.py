@@ -15,10 +15,12 @@ from cluster.maintenance.due import restart
 from cluster.model import UNITS, Cluster
 from cluster.observed.seen import Snapshot
 from cluster.problems import no_such
+from cluster.renewal import membership
+from cluster.renewal.certificates import LOST, NEXT
 from cluster.roll.due import Due
 from cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
 from cluster.words import listed
-from connect import authority
+from connect import authority, handshake
 from standfast.supervision import turns
 from tasks import lock, rendered
 from tasks.identity import look
@@ -66,15 +68,25 @@ def _renew(
     there: Mapping[str, Sequence[Identity]],
     held: lock.Lock,
 ) -> int:
-    signs, began = authority.of(cluster), datetime.now(UTC)
-    look.held_by(cluster)
+    signs, began = authority.load(cluster), datetime.now(UTC)
+    seen = look.held_by(cluster, membership.RENEW)
+    if (signs.folder / LOST).exists():
+        connect.die("renew: refused: a lost authority is in use; next: fab authority --retire")
+    handshake.trial(cluster, signs.files, signs.folder)
+    look.enroll(cluster, seen.machines)  # notes what was handed out, before it is replaced
     before, _ = look.everything(cluster, processes=False)
+    before = [old for old in before if old.machine in cluster.managed]
     for one in here:
         authority.write(signs.folder / one.name, signs.files(one))
     failed = give(cluster, there)
     given = there.keys() - failed.keys()
     if given:
         print(f"made anew on {listed(sorted(given))}; now each server has to show its own")
+    # After a finished change these brokers trust nobody, not even the probe that has them reload.
+    missed = [] if (signs.folder / NEXT).exists() else membership.behind(seen.machines)
+    for name in given & cluster.hosts.keys() & set(missed):
+        units = [u for s, u in cluster.units(name).items() if s in ("kafka", *cluster.consumers)]
+        connect.run(cluster, name, f"systemctl try-restart --no-block {' '.join(units)}")
     waiting = late(cluster, given)
     for old in before:
         if old.machine in given and old.identity in cluster.consumers and old.ended(began):
@@ -91,12 +103,13 @@ def _renew(
     for one in here:
         if one.authority == APPLICATIONS:
             print(f"- {one.name}: copy {signs.folder / one.name} to its machine, and restart it")
+            print(f"  then: fab identity {one.name} --installed")
     return 1 if waiting or failed or unasked or stopped else 0
 
 
 def give(cluster: Cluster, there: Mapping[str, Sequence[Identity]]) -> dict[str, OSError]:
     """Renew these identities on their machines. Return the errors, by machine."""
-    signs = authority.of(cluster)
+    signs = authority.load(cluster)
 
     def one(name: str) -> None:
         signs.give(there[name], lambda command: connect.run(cluster, name, command))

@@ -20,9 +20,11 @@ from cluster.inventory.load import load
 from cluster.model import Cluster, Securing, Stage
 from cluster.observed.seen import BARE, Snapshot
 from cluster.observed.snapshot import snapshot
+from cluster.renewal.membership import mismatches
 from cluster.securing import stages
 from cluster.security.identities import subject
 from cluster.words import listed
+from connect import authority
 from connect.inventory import SECURING, become_operator, note
 from tasks.backup import tree
 from tasks.deploy import deploy
@@ -105,8 +107,13 @@ def look(cluster: Cluster) -> Snapshot:
 
 
 def learn(cluster: Cluster, seen: Snapshot) -> None:
-    """Note the machines' stage on this controller, for its other commands to act on."""
-    if seen.machines or BARE in seen.unasked.values():
+    """Note the machines' stage on this controller, for its other commands to act on. Exit if
+    the inventory or its authority folder is not theirs.
+    """
+    assert cluster.security
+    for other in mismatches(cluster, seen.machines):
+        connect.die(f"secure: refused: {other}")
+    if cluster.security.authority.is_dir() and (seen.machines or BARE in seen.unasked.values()):
         noted = filter(None, map(stages.noted, seen.machines.values()))
         note(cluster, max(noted, key=lambda move: move.stage, default=None))
 
@@ -136,6 +143,7 @@ def callers(cluster: Cluster, ports: Sequence[int]) -> list[str]:
 
 def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, again: str) -> int:
     began, voters = time.monotonic(), cluster.zookeeper_connect.split(",")
+    authority.of(cluster)  # `learn` has seen that no machine holds certificates of another
     os.environ[SECURING] = "yes"
     for move in ahead:
         _before(cluster, move)

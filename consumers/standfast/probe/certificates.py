@@ -6,18 +6,17 @@ probe deletes a dynamic setting that was never set.
 
 from __future__ import annotations
 
+import json
 import os
-import re
 import ssl
 import struct
-import subprocess
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import lru_cache
 from typing import TYPE_CHECKING, cast
 
 from standfast import clients
+from standfast.feed.expiry import PEM, earliest
 from standfast.metrics.text import publish, sample
 from standfast.probe.turns import Turns
 from standfast.servers import questions
@@ -35,7 +34,7 @@ SOON = (30, 14, 3)  # days before its end at which a certificate is an alarm, ea
 CLIENTS = "clients.crt"  # beside the broker's certificate: its truststore
 AGAIN = 3600.0  # seconds after which that is said once more
 ALTER, BROKER, DELETE = 44, 4, 1  # Kafka's numbers: IncrementalAlterConfigs, and what it alters
-PEM = re.compile(r"-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+")
+AUTHORITY, ELSEWHERE = "an authority", " (handed out)"  # names in an alarm and in the metric
 FILES = ("listener.name.ssl.ssl.keystore.location", "listener.name.ssl.ssl.truststore.location")
 
 
@@ -67,18 +66,22 @@ class Certificates(Turns):
         except OSError:
             pass  # the broker does not answer: other checks report that
         if wrong and self._saying.now("certificate", "; ".join(wrong)):
-            alarm("certificate", f"{'; '.join(wrong)}: fab renew")
+            others = any(name == AUTHORITY or name.endswith(ELSEWHERE) for name in ending(until))
+            alarm("certificate", f"{'; '.join(wrong)}: fab {'certs' if others else 'renew'}")
         elif not wrong and self._saying.over("certificate"):
             over("certificate", "every certificate of this machine is good for longer")
 
 
 def ends(folder: Path) -> dict[str, float]:
-    """Return when each identity's certificate expires (Unix seconds), by the identity's name."""
-    found: dict[str, float] = {}
-    for path in sorted(folder.glob(f"*/{clients.OWN}")):
-        with suppress(ValueError):  # it holds no certificate
-            found[path.parent.name] = _end(_certificate(path))
-    return found
+    """Return when each identity's certificate expires (Unix seconds), by the identity's name; and
+    as AUTHORITY the first expiry among the authorities and their chains.
+    """
+    found = {path.parent.name: earliest([path]) for path in sorted(folder.glob(f"*/{clients.OWN}"))}
+    found[AUTHORITY] = earliest(folder.glob("*/[!.]*.crt"))
+    with suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
+        handed_out = json.loads((folder.parent / "membership.json").read_text())["handed_out"]
+        found |= {f"{name}{ELSEWHERE}": float(at) for name, at in handed_out.items()}
+    return {name: at for name, at in found.items() if at is not None}
 
 
 def _certificate(path: Path) -> str:
@@ -87,13 +90,6 @@ def _certificate(path: Path) -> str:
         return "".join(PEM.findall(path.read_text("ascii", "replace"))[:1])
     except OSError:
         return ""
-
-
-@lru_cache(64)  # openssl takes longer to start than all else in a look
-def _end(pem: str) -> float:
-    look = ["openssl", "x509", "-noout", "-enddate"]
-    said = subprocess.run(look, input=pem, capture_output=True, text=True, timeout=ANSWER).stdout
-    return ssl.cert_time_to_seconds(said.strip().partition("=")[2])
 
 
 def ending(until: Mapping[str, float]) -> dict[str, int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,6 +18,11 @@ def test_a_feed_gets_a_folder_that_lets_it_connect(
 ) -> None:
     cluster = loaded(tmp_path, "security: {authority: authority}")
     monkeypatch.setattr(connect, "begin", lambda _: cluster)
+    monkeypatch.setattr(identity.look, "ask_machines", lambda _: SimpleNamespace(machines={}))
+    with pytest.raises(SystemExit):
+        identity.main("feed")
+    assert not (tmp_path / "authority").exists()
+    identity.authority.of(cluster)
     assert identity.main("feed") == 0
     said = capsys.readouterr()
     assert {p.name for p in Path(said.out.strip()).iterdir()} == {OWN, SERVERS}

@@ -1,0 +1,138 @@
+"""Foreign, outdated and lost authority folders, against machines whose files are kept in memory."""
+
+import shutil
+import time
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.model import Securing, Security, Stage
+from cluster.renewal import folder as folders
+from cluster.renewal import membership, overview
+from cluster.renewal.certificates import PEM, beside, due
+from cluster.security.identities import application, of_machine
+from cluster.status import authority as status
+from connect import authority, handshake
+from roles import identity as role
+from standfast.probe.certificates import ends
+from tasks.identity import look, lost, succession
+from tasks.secure import secure
+from tests.unit import verify_base
+from tests.unit.company_base import company
+from tests.unit.inventory_base import loaded
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    return loaded(tmp_path)
+
+
+def deployed(cluster, before=None, record=True):
+    signs = authority.of(cluster)
+    files = {one.name: signs.files(one) for one in of_machine(cluster, cluster.hosts["kafka1"])}
+    text = membership.wanted(cluster, folders.read(signs.folder), before or {}).text * record
+    return {"kafka1": verify_base.machine(sets={}, identities=files, membership=text)}
+
+
+@pytest.mark.parametrize("record", [True, False])
+def test_a_folder_copied_halfway_restores_no_retired_key(cluster, tmp_path, monkeypatch, record):
+    seen, path = deployed(cluster, record=record), cluster.security.authority
+    (authority.successors(cluster) / "believed").touch()
+    assert membership.mismatches(cluster, seen) == []
+    copy = replace(cluster, security=Security(shutil.copytree(path, tmp_path / "copy")))
+    authority.retire(path)
+    seen = deployed(cluster, seen, record)
+    assert membership.mismatches(cluster, seen) == []
+    monkeypatch.setattr(role, "cluster", lambda: copy)
+    assert "would restore a key that is retired on kafka1" in role.refusals(seen)[0]
+    monkeypatch.setattr(look, "ask_machines", lambda _: SimpleNamespace(machines=seen))
+    with pytest.raises(SystemExit):
+        look.held_by(copy)
+
+
+def test_machines_and_folder_know_their_cluster(cluster):
+    other = replace(cluster, name="staging")
+    assert membership.mismatches(other, deployed(cluster))[0].key == "name"
+    unrecorded = {"kafka1": verify_base.machine()}
+    assert "is lab, not test" in membership.mismatches(cluster, unrecorded)[0].what
+    assert "made for the cluster test" in membership.mismatches(other, {})[0].what
+    authority.claim(cluster)
+    with pytest.raises(OSError, match="belongs to the cluster test"):
+        authority.load(other)
+
+
+def test_a_lost_authority_is_replaced_and_the_servers_keep_their_certificates(cluster):
+    seen = SimpleNamespace(machines=deployed(cluster))
+    shutil.rmtree(cluster.security.authority)
+    assert status.causes(cluster, seen)[0].do == "fab authority --lost"
+    lost._prepare(cluster, seen)
+    assert status.causes(cluster, seen)[0].do == "fab authority --lost"
+    signs, wanted = authority.load(cluster), of_machine(cluster, cluster.hosts["kafka1"])
+    old = seen.machines["kafka1"].identities
+    files = {one.name: {**old[one.name], **beside(one, signs.certificates)} for one in wanted}
+    assert len(PEM.findall(files["kafka"]["clients.crt"])) == 4
+    left = due(wanted, files, signs.certificates, datetime.now(UTC))
+    assert {one.name for one in left} == {"collector", "mine", "metrics"}
+
+
+def test_a_former_application_is_revocable_and_a_typo_is_not(cluster, tmp_path):
+    seen = deployed(loaded(tmp_path, "applications: {billing: {reads: [trades]}}"))
+    revoked = loaded(tmp_path, "security: {revoked: [billing, fed]}")
+    (found,) = membership.revoking_nobody(revoked, seen)
+    assert "fed; did you mean feed?" in found.what
+
+
+def test_a_handed_out_certificate_is_watched_until_its_successor_is_installed(
+    cluster, tmp_path, monkeypatch
+):
+    signs, feed = authority.of(cluster), application(cluster, "feed")
+    with monkeypatch.context() as patch:
+        patch.setattr(authority, "LIFE", timedelta(days=5))
+        signs.kept(feed)
+    seen = deployed(cluster)
+    signs.kept(feed)
+    for installed, days in (([], 5), (["feed"], 365)):
+        record = membership.wanted(cluster, folders.read(signs.folder), seen, installed)
+        (tmp_path / "membership.json").write_text(record.text)
+        at = ends(tmp_path / "identity")["feed (handed out)"]
+        assert round((at - time.time()) / 86_400) == days
+
+
+def test_a_chain_without_its_root_fails_the_trial(cluster, tmp_path):
+    path = tmp_path / "theirs"
+    theirs = replace(cluster, security=Security(path, sign=company(tmp_path / "company", path)))
+    handshake.trial(theirs, authority.load(theirs).files, path)
+    (path / "cluster.crt").write_text(alone := PEM.findall((path / "cluster.crt").read_text())[0])
+    with pytest.raises(OSError, match="a client would refuse"):
+        handshake.trial(theirs, authority.load(theirs).files, path)
+    assert overview.authority("", "cluster", alone, datetime.now(UTC)).code == overview.BAD
+
+
+def test_nothing_is_retired_before_the_first_step_has_ended(cluster, monkeypatch):
+    authority.of(cluster)
+    successors = authority.successors(cluster)
+    monkeypatch.setattr(succession, "_settle", lambda *_: pytest.fail("it went on"))
+    with pytest.raises(SystemExit):
+        succession._retire(cluster, None, "")
+    assert not (successors / "cluster.signs").exists()
+
+
+def test_a_port_that_still_serves_is_not_closed(cluster, monkeypatch):
+    monkeypatch.setattr(secure, "callers", lambda *_: ["10.0.1.7"])
+    with pytest.raises(OSError, match="port 9092 still serves"):
+        secure._before(cluster, Securing(Stage.BROKERS_CLOSED, 9092, 9093, False))
+
+
+def test_a_deploy_refuses_a_foreign_folder(cluster, tmp_path, monkeypatch):
+    from pyinfra.api.exceptions import DeployError
+
+    from tests.unit.roles.test_before import refuse
+
+    ours = replace(verify_base.lab(), security=cluster.security)
+    theirs = replace(ours, security=Security(tmp_path / "other"))
+    authority.of(theirs)
+    monkeypatch.setattr(role, "cluster", lambda: theirs)
+    with pytest.raises(DeployError, match="did not sign the certificates on kafka1"):
+        refuse(monkeypatch, "healthy", **deployed(ours, record=False))
