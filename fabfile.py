@@ -341,12 +341,18 @@ def replace(
     sys.exit(replace.main(host, off, key, rate, yes, discard))
 
 
-@task(positional=["name"], help={"name": "feed, or one of the inventory's applications"})
-def identity(_: Connection, name: str) -> None:
+@task(
+    positional=["name"],
+    help={
+        "name": "feed, or one of the inventory's applications",
+        "installed": "note that the application runs with its newest folder",
+    },
+)
+def identity(_: Connection, name: str, installed: bool = False) -> None:
     """Make or renew an application's key and certificate, for a machine that is none of these."""
     from tasks.identity import identity
 
-    sys.exit(identity.main(name))
+    sys.exit(identity.main(name, installed))
 
 
 @task(help={"json": "print one JSON object in place of the table", **WITHOUT})
@@ -367,12 +373,21 @@ def renew(_: Connection, identity: str = "all", without: str = "") -> None:
     sys.exit(renew.main(identity))
 
 
-@task(help={"retire": "the second step: the old authorities count no more", "yes": "do not ask"})
-def authority(_: Connection, retire: bool = False, yes: bool = False) -> None:
+@task(
+    help={
+        "retire": "the second step: the old authorities count no more",
+        "yes": "do not ask",
+        "lost": "the first step, where no copy of the authority folder is left",
+        **WITHOUT,
+    }
+)
+def authority(
+    _: Connection, retire: bool = False, yes: bool = False, lost: bool = False, without: str = ""
+) -> None:
     """Let other authorities take over, in two steps. No server restarts. Run again, it goes on."""
     from tasks.identity import succession
 
-    sys.exit(succession.main(retire, yes))
+    sys.exit(succession.main(retire, yes, lost))
 
 
 @task(

@@ -19,6 +19,8 @@ from cluster.plan.fold import Told, folded
 from cluster.plan.refused import Refusal, refusals
 from cluster.plan.steps import Change, Step, sentence, steps
 from cluster.renewal.certificates import authorities, due
+from cluster.renewal.folder import exists
+from cluster.renewal.membership import mismatches, revoking_nobody
 from cluster.roll.due import not_staged
 from cluster.roll.without import held_back
 from cluster.security.identities import of_machine
@@ -90,7 +92,9 @@ def plan(
     ]
     topics = [*topics, *unset]
     risky = consent.needed(cluster, sets, seen.machines, topics)
+    others = (*mismatches(cluster, seen.machines), *revoking_nobody(cluster, seen.machines))
     refused = (
+        *(Refusal((), one.key, "the machines'", "this one", one.what, one.do) for one in others),
         *last_stand.refusals(cluster, seen),
         *occupied.refusals(cluster, sets, seen.machines),
         *refusals(cluster, sets, seen.machines, topics),
@@ -176,7 +180,7 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
 
 
 def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[Mend]:
-    if not cluster.security:
+    if not cluster.security or not exists(cluster.security.authority):
         return []
     signs, now = authorities(cluster.security.authority), datetime.fromtimestamp(seen.at, UTC)
     return [

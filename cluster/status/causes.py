@@ -15,6 +15,7 @@ from cluster.recovery.losses import members
 from cluster.recovery.under_way import last_stand, narrowed, survivor
 from cluster.renewal.certificates import ended
 from cluster.sizes import show_size
+from cluster.status import authority
 from cluster.status.explain import Cause, Explain
 from cluster.status.overview import disk_view, lag
 from cluster.status.way_back import way_back
@@ -28,6 +29,7 @@ def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -
     """Return every cause, the most urgent first."""
     first, last = way_back(cluster, seen, explain)
     return [
+        *authority.causes(cluster, seen),
         *certificates(seen),
         *first,
         *disks(cluster, seen, explain),

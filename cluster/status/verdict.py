@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
 from cluster.status.causes import causes, certificates, unasked
+from cluster.status import authority
 from cluster.status.explain import (
     Cause,
     Explain,
@@ -78,14 +79,15 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     if undecided(seen, explain.gone):
         return Verdict("degraded", "not everything answered in time", (*unseen(seen),), True)
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
-    if running and not serves(seen) and not seen.by and not certificates(seen):
+    locked_out = certificates(seen) or authority.causes(cluster, seen)
+    if running and not serves(seen) and not seen.by and not locked_out:
         what = f"{unreached(cluster)}, though Kafka runs on {listed(running)}"
         do = f"{open_ports(cluster)}, or make deploy: then a machine is asked over SSH"
         word = "whether anything can be written, nobody could say"
         return Verdict("degraded", word, (Cause(what, do),), True)
     lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)
     stored = sorted((c for of in read.values() for c in of), key=lambda c: c.state == "full")
-    found = (*lost, *stored, *notes(cluster, seen, explain, missing))
+    found = (*lost, *stored, *notes(cluster, seen, explain, missing), *authority.notes(cluster))
     if all(b.complaint for b in seen.brokers.values()):
         return Verdict("down", "nothing can be written: no broker answers", found)
     if writes.stopped:

@@ -10,7 +10,7 @@ import pytest
 import connect
 from cluster.health.finding import Finding
 from cluster.renewal.certificates import due
-from cluster.security.identities import SERVERS, of_machine
+from cluster.security.identities import SERVERS, of_machine, operator
 from connect import authority
 from tests.verify import enforced
 from tests.verify.looks import Looks
@@ -22,7 +22,7 @@ def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:
     """identities good for months"""
     cluster = connect.cluster()
     wanted, there = of_machine(cluster, cluster.managed[secured]), looks.machine(secured).identities
-    found = due(wanted, there, authority.of(cluster).certificates, datetime.now(UTC))
+    found = due(wanted, there, authority.load(cluster).certificates, datetime.now(UTC))
     hold(
         [
             Finding(f"identity {one.name}", "good for months", f"it {why}", "make deploy")
@@ -37,7 +37,7 @@ def doors() -> dict[tuple[str, str, str], bool]:
     firewall lets each try wait.
     """
     cluster = connect.cluster()
-    ports, believed = cluster.ports, authority.operator(cluster) / SERVERS
+    ports, believed = cluster.ports, authority.load(cluster).kept(operator(cluster)) / SERVERS
     broker = dict.fromkeys(
         (ports.kafka, cluster.kafka_ports[0]), lambda at, by: let_in(at, VERSIONS, by)
     )

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 from standfast import clients
 from standfast.errors import Failure
+from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, checksum
 from standfast.feed.pauses import Pauses
 from standfast.ranges import Gather, Ranges
@@ -107,6 +108,7 @@ class Feed:
         self._lock = threading.Lock()  # held while a record is handed to the producer
         self._refusal = KafkaException
         self._bootstrap = bootstrap
+        self._expiry = Expiry(bootstrap)
         self._producer = clients.producer(self.settings, bootstrap)
         self._thread = threading.Thread(target=self._take, name="acknowledgements", daemon=True)
         self._thread.start()
@@ -224,6 +226,7 @@ class Feed:
         try:
             while True:
                 closing = self._closing.is_set()
+                self._expiry.warn()
                 self._serve(0 if closing else 0.05)
                 now = time.monotonic()
                 again = (self._again or self._broken) and now >= self._again_at
