@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from standfast import clients, deadlines
 from standfast.deadlines import Deadline
+from standfast.errors import UserError
 from standfast.servers import ask_kafka, questions
 from standfast.servers.ask_kafka import Answer, Until, complaint, left
 
@@ -59,7 +60,10 @@ def servers(
 
     def of_server(question: Callable[[str, float], Answer], name: str, address: str) -> Answer:
         # The deadline decides when silence counts: this time-out only ends the thread.
-        answer = question(address, deadline.limit + 2 * deadlines.MARGIN)
+        try:
+            answer = question(address, deadline.limit + 2 * deadlines.MARGIN)
+        except UserError as error:  # this machine has no identity: another may ask instead
+            return complaint(str(error))
         if "complaint" not in answer:
             deadline.heard(name)
             if reached is not None:
