@@ -73,7 +73,8 @@ def held(
     if (own := loaded(pem)) is None:
         why = "cannot be read" if pem else "is missing"
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
-    found = [_ends(own.not_valid_after_utc, now, RENEW)]
+    do = "fab authority" if identity.endswith(" authority") else RENEW
+    found = [_ends(own.not_valid_after_utc, now, do)]
     if stale:
         found.append(
             (f"its process shows another one until it restarts: {RENEW} -i {identity}", DUE)

@@ -21,7 +21,7 @@ from roles.sets.facts import read
 
 @deploy("Identities")
 def configure() -> None:
-    """Record the cluster; with `security`, give an identity to every program that connects to a server."""
+    """Record the cluster; with `security`, give an identity to every program that connects."""
     machine = cluster().managed[host.name]
     looks = {one.name: read(one) for one in (*inventory.get_group("node"), host)}
     seen = {name: found for name, found in looks.items() if found is not None}

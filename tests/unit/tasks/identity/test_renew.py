@@ -84,6 +84,7 @@ def test_what_makes_no_sense_ends_with_2(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str],
     patch: str, task: Callable[[], int], says: str,
 ) -> None:  # fmt: skip
+    authority.of(loaded(tmp_path, SECURITY))
     monkeypatch.setattr(connect, "begin", lambda _: loaded(tmp_path, patch))
     with pytest.raises(SystemExit) as ended:
         task()
