@@ -10,6 +10,8 @@
 
 The first deploy makes the authorities, unless a company's certificates lie there.
 Who has the folder can become anybody in the cluster.
+
+Over 300 lines: no other file may touch the authorities' keys.
 """
 
 from __future__ import annotations
