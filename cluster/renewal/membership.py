@@ -155,6 +155,8 @@ def renamed(cluster: Cluster, machines: Machines) -> Iterator[Mismatch]:
     for name, seen in machines.items():
         own = recorded(seen).cluster
         names = {own} if own else set(RENDERED_FOR.findall(_texts(seen)))
+        if not names and (root := loaded(seen.identities.get("root", {}).get(OWN, ""))):
+            names = {root.subject.rfc4514_string().rpartition("O=")[2]}
         if names and cluster.name not in names:
             others.setdefault(min(names), []).append(name)
     for other, names_of in others.items():

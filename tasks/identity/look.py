@@ -66,7 +66,7 @@ def held_by(cluster: Cluster, fixes: str = "") -> Snapshot:
 
 def ask_machines(cluster: Cluster, *more: str) -> Snapshot:
     """Take a snapshot of the machines' identities and records, and of `more` parts."""
-    sets = {name: [FileSet("base", None, "root", {})] for name in cluster.there(cluster.managed)}
+    sets = {name: list[FileSet]() for name in cluster.there(cluster.managed)}
     return snapshot(ask.everything(cluster, sets, ["machines", *more], False))
 
 
