@@ -6,6 +6,8 @@ its start, or at its first dead letter months later.
 
 from __future__ import annotations
 
+import os
+
 import connect
 from cluster.model import Cluster
 from cluster.settings.values import Setting, consumer_settings, producer_settings
@@ -15,7 +17,13 @@ from standfast.errors import UserError
 
 def check(cluster: Cluster) -> None:
     """Exit with 2 and a sentence for each client that cannot be created, if there is any."""
-    if wrong := problems(cluster):
+    own = clients.identity()
+    if absent := own is not None and not own.exists():  # the first deploy makes it
+        os.environ[clients.IDENTITY] = ""
+    wrong = problems(cluster)
+    if absent:
+        os.environ[clients.IDENTITY] = str(own)
+    if wrong:
         connect.die("\n".join(f"{cluster.path}: {one}" for one in wrong), code=2)
 
 
