@@ -16,8 +16,10 @@ from cluster.security.identities import application, of_machine
 from cluster.status import authority as status
 from connect import authority, handshake
 from roles import identity as role
+from standfast import clients
 from standfast.probe.certificates import ends
 from tasks.identity import look, lost, succession
+from tasks.plan import try_clients
 from tasks.secure import secure
 from tests.unit import verify_base
 from tests.unit.company_base import company
@@ -136,3 +138,10 @@ def test_a_deploy_refuses_a_foreign_folder(cluster, tmp_path, monkeypatch):
     monkeypatch.setattr(role, "cluster", lambda: theirs)
     with pytest.raises(DeployError, match="did not sign the certificates on kafka1"):
         refuse(monkeypatch, "healthy", **deployed(ours, record=False))
+
+
+def test_clients_can_be_tried_before_the_first_deploy_made_an_authority(cluster, monkeypatch):
+    own = cluster.security.authority / "operator"
+    monkeypatch.setenv(clients.IDENTITY, str(own))
+    try_clients.check(cluster)
+    assert clients.identity() == own
