@@ -32,6 +32,7 @@ _HEADERS = methodcaller("headers")
 _LENGTH = Struct(">Q").pack
 Place = tuple[str, int]  # topic, partition
 LARGEST = 2**63 - 1
+LARGEST_RECORD = 104_857_600  # bytes: no inventory lets a topic take more
 LONGEST_FEED = 200  # characters of a feed's id
 
 
