@@ -18,9 +18,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import connect
 from cluster.model import Cluster
 from standfast.errors import Failure, UserError
+from standfast.feed.sender import Outgoing, Sender, Unsendable
 from standfast.textfile import sync_folder
 
 if TYPE_CHECKING:
@@ -28,14 +28,13 @@ if TYPE_CHECKING:
 
 REPLAYED_HEADER = "standfast-replayed"  # "topic/partition/offset" of the record it is a copy of
 SILENCE = 60.0  # seconds without an acknowledgement, after which no more is sent
-BOUNDED = {
-    "queue.buffering.max.kbytes": "65536",  # what waits to be sent: 1 GiB by default
-    "message.max.bytes": "10485760",  # the topic decides what is too large, not the library
-}
+# What waits to be sent: 1 GiB by default. The largest record must fit.
+BOUNDED = {"queue.buffering.max.kbytes": "131072"}
 
 
 class Into(ABC):
     """A replay's target. `written` counts the records that arrived, `refused` the rest by reason.
+    `resent` says that some were sent a second time, and may have arrived twice.
 
     Leaving the `with` block discards whatever `finish` has not made durable.
     """
@@ -44,6 +43,7 @@ class Into(ABC):
         """`name` is the target's name in messages."""
         self.name = name
         self.written = 0
+        self.resent = False
         self.refused: Counter[str] = Counter()
 
     @abstractmethod
@@ -147,14 +147,13 @@ class IntoTopic(Into):
 
         super().__init__(name)
         self._same = same
-        self._producer = connect.producer(cluster, {**default_settings("producer"), **BOUNDED})
+        settings, brokers = default_settings("producer") | BOUNDED, cluster.bootstrap.split(",")
+        self._sender = Sender(settings, brokers, name, self._delivered, self._refused)
         self._sent = self._answered = 0
         self._heard = time.monotonic()
 
     def write(self, message: Message) -> None:
         """See Into."""
-        from confluent_kafka import KafkaException
-
         from standfast.records import headers_of
 
         headers, fault = headers_of(message)
@@ -168,25 +167,14 @@ class IntoTopic(Into):
             more["timestamp"] = at
         if self._sent == self._answered:
             self._heard = time.monotonic()  # nothing was waited for until now
-        while True:
-            try:
-                self._producer.produce(
-                    self.name,
-                    message.value(),
-                    message.key(),
-                    headers=[*headers, (REPLAYED_HEADER, place.encode())],
-                    on_delivery=self._delivered,
-                    **more,
-                )
-                break
-            except BufferError:
-                self._serve(0.1)  # the cluster sets the pace
-            except KafkaException as error:
-                if error.args[0].name() == "_FATAL":
-                    raise OSError(f"kafka: {self.name}: {error.args[0].str()}") from error
-                self.refused[error.args[0].str()] += 1
-                return
+        headers.append((REPLAYED_HEADER, place.encode()))
+        record = Outgoing(place, message.key(), message.value(), headers, more)
         self._sent += 1
+        try:
+            while not self._sender.send(record):
+                self._serve(0.1)  # the cluster sets the pace
+        except Unsendable as why:
+            self._refused(record, why)
         self._serve(0)
 
     def finish(self) -> None:
@@ -200,16 +188,20 @@ class IntoTopic(Into):
         return f"{self.written:,} records at least are in {self.name}, {mark}"
 
     def _serve(self, seconds: float) -> None:
-        self._producer.poll(seconds)
+        self._sender.serve(seconds)
+        if self._sender.due:
+            self.resent = True
+            self._sender.resend()
         waiting = self._sent - self._answered
         if waiting and time.monotonic() - self._heard > SILENCE:
             what = f"of {waiting:,} records nothing was heard for {SILENCE:.0f} s"
-            raise OSError(f"kafka: {self.name}: {what}")
+            why = f" ({self._sender.trouble})" if self._sender.trouble else ""
+            raise OSError(f"kafka: {self.name}: {what}{why}")
 
-    def _delivered(self, error: Any, _: Message) -> None:
-        self._answered += 1
-        self._heard = time.monotonic()
-        if error is None:
-            self.written += 1
-        else:
-            self.refused[error.str()] += 1
+    def _delivered(self, _record: Outgoing, _message: Message) -> None:
+        self._answered, self._heard = self._answered + 1, time.monotonic()
+        self.written += 1
+
+    def _refused(self, _record: Outgoing, why: Unsendable) -> None:
+        self._answered, self._heard = self._answered + 1, time.monotonic()
+        self.refused[str(why)] += 1

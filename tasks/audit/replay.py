@@ -26,7 +26,7 @@ from standfast.audit.together import Opened
 from standfast.errors import StandfastError, UserError
 from standfast.servers.topic_log import ANSWER, SILENCE, following
 from tasks.audit.audit import Asked
-from tasks.audit.into import Into, IntoFile, IntoTopic
+from tasks.audit.into import REPLAYED_HEADER, Into, IntoFile, IntoTopic
 from tasks.audit.screen import clock, transaction
 
 if TYPE_CHECKING:
@@ -162,6 +162,9 @@ def replay(cluster: Cluster, console: Console, asked: Asked, target: Into, rate:
     said = [Text(f"{words} are in {target.name}", "bold red" if refused else "bold green")]
     for why, number in target.refused.most_common():
         said.append(Text(f"{number:,} were refused: {why}", "red"))
+    if target.resent:
+        twice = f"one that arrived twice has the same header {REPLAYED_HEADER} both times"
+        said.append(Text(f"some were sent again: {twice}", "yellow"))
     said += [Text(f"not there: {sentence}", "red") for sentence in held]
     said += [Text(sentence, "yellow") for sentence in older(asked, begin)]
     for text in said:

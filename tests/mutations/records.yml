@@ -21,23 +21,11 @@ consumers/standfast/feed/ledger.py:
 consumers/standfast/feed/feed.py:
   tests: [standfast/feed/test_feed]
   without:
-    - why: A record that was given back is sent before those that follow it.
-      text: if not self._again and not self._broken
-      becomes: if not self._broken
-    - why: What was under way when the producer broke is sent again.
-      text: self._again.update(self._flying)
-      becomes: pass
     - why: Nothing counts as acknowledged before the ledger is on the disk.
       text: self._writer.sync()
       becomes: pass
-    - why: A producer that met a fatal error is replaced.
-      text: 'self._broken = True'
-      becomes: pass
     - why: The ledger says from where on records may be there twice.
       text: self._writer.again()
-      becomes: pass
-    - why: A record that was given back is not forgotten.
-      text: self._again[number] = record
       becomes: pass
 
 consumers/standfast/collect/positions.py:
@@ -175,7 +163,7 @@ consumers/standfast/collect/dead_letters.py:
       text: 'return {key: self._confirmed[key] for key in wanted & self._confirmed.keys()}'
       becomes: return dict.fromkeys(wanted, True)
     - why: It is waited for, so that its partition need not stand still.
-      text: self._producer.poll(0.1)
+      text: sender.serve(0.1)
       becomes: break
     - why: A dead letter that is under way is not sent a second time.
       text: if record.id not in self._in_flight and record.id not in self._confirmed

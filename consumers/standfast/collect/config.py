@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from standfast import clients, textfile
 from standfast.errors import UserError
+from standfast.records import LARGEST_RECORD
 from standfast.sinks.postgresql import PostgresSink
 from standfast.sinks.sqlite import SqliteSink
 
@@ -57,7 +58,7 @@ class Config:
     sink: SinkConfig
     batch_records: int = 5000
     batch_seconds: float = 0.2
-    max_record_bytes: int = 1_048_576
+    max_record_bytes: int = LARGEST_RECORD  # a topic may hold more than its limit of today
     format: str | None = None
 
     def open_sink(self, create: bool = True) -> Sink:

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from standfast import clients
+from standfast.feed.sender import Outgoing, Sender, Unsendable
 from standfast.records import VALUE_LEFT_OUT, Key, Place, Record, dead_letter_headers
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
 CONFIRM_SECONDS = 3.0  # how long one call waits; what is in flight is waited for by the next
-LARGEST = "1000000000"  # the brokers decide what is too large, not the library
 
 
 class NotSent(Exception):
@@ -32,8 +31,9 @@ class DeadLetters:
     """Produces dead letters; they are confirmed by the brokers before anything is committed."""
 
     def __init__(self, settings: Mapping[str, str], bootstrap: Sequence[str], topic: str) -> None:
-        self._settings, self._bootstrap, self._topic = settings, bootstrap, topic
-        self._producer: Any = None  # made at the first dead letter: most collectors have none
+        self._settings = {**settings, "linger.ms": "0"}
+        self._bootstrap, self._topic = bootstrap, topic
+        self._sender: Sender | None = None  # made at the first dead letter: most have none
         self._in_flight: set[Key] = set()
         self._confirmed: dict[Key, bool] = {}  # with their value, or without
         self.error = ""
@@ -45,18 +45,23 @@ class DeadLetters:
         unreadable. `error` says why another is missing. A second call waits for the records still
         in flight. No record is sent twice until it was passed to `noted`.
         """
-        if self._producer is None:
-            self._producer = clients.producer(
-                self._settings, self._bootstrap, message_max_bytes=LARGEST, linger_ms="0"
+        deadline = time.monotonic() + CONFIRM_SECONDS
+        if self._sender is None:
+            self._sender = Sender(
+                self._settings, self._bootstrap, self._topic, self._delivered, self._refused
             )
-        self.error = f"dead-letter topic {self._topic}: not confirmed yet"
+        sender, self.error = self._sender, ""
+        sender.trouble = ""
         for record, reason in letters:
             if record.id not in self._in_flight and record.id not in self._confirmed:
                 self._produce(record, reason)
-        deadline = time.monotonic() + CONFIRM_SECONDS
         wanted = {record.id for record, _ in letters}
         while wanted & self._in_flight and time.monotonic() < deadline:
-            self._producer.poll(0.1)
+            if sender.due:
+                sender.resend()
+            sender.serve(0.1)
+        why = self.error or sender.trouble or "not confirmed yet"
+        self.error = f"dead-letter topic {self._topic}: {why}"
         return {key: self._confirmed[key] for key in wanted & self._confirmed.keys()}
 
     def noted(self, letters: Iterable[Key]) -> None:
@@ -72,25 +77,20 @@ class DeadLetters:
             headers.append((VALUE_LEFT_OUT, b"%d bytes" % size))
         if without < 2:
             headers += record.headers
-
-        def delivered(error: Any, _message: Any) -> None:
-            self._in_flight.discard(record.id)
-            if error is None:
-                self._confirmed[record.id] = not without and not record.fault
-            elif error.name() == "MSG_SIZE_TOO_LARGE" and without < 2:
-                self._produce(record, reason, without + 1)
-            else:
-                self.error = f"dead-letter topic {self._topic}: {error.str()}"
-
+        key, value = None if without == 2 else record.key, None if without else record.value
+        assert self._sender is not None
         self._in_flight.add(record.id)
-        try:
-            self._producer.produce(
-                self._topic,
-                None if without else record.value,
-                None if without == 2 else record.key,
-                headers=headers,
-                on_delivery=delivered,
-            )
-        except Exception as error:  # noqa: BLE001 a full queue, or what the library will not send
-            self._in_flight.discard(record.id)
-            self.error = f"dead-letter topic {self._topic}: {error}"
+        self._sender.enqueue(Outgoing((record, reason, without), key, value, headers))
+
+    def _delivered(self, letter: Outgoing, _message: object) -> None:
+        record, _, without = letter.tag
+        self._in_flight.discard(record.id)
+        self._confirmed[record.id] = not without and not record.fault
+
+    def _refused(self, letter: Outgoing, why: Unsendable) -> None:
+        record, reason, without = letter.tag
+        self._in_flight.discard(record.id)
+        if why.large and without < 2:
+            self._produce(record, reason, without + 1)
+        else:
+            self.error = str(why)

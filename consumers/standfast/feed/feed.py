@@ -13,8 +13,6 @@ from __future__ import annotations
 import secrets
 import threading
 import time
-from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -23,6 +21,7 @@ from standfast.errors import Failure
 from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, checksum
 from standfast.feed.pauses import Pauses
+from standfast.feed.sender import Outgoing, Sender, Unsendable
 from standfast.ranges import Gather, Ranges
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
 
@@ -34,21 +33,10 @@ if TYPE_CHECKING:
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
 SYNC_RECORDS = 5_000  # … or of so many
-AGAIN_SECONDS = 0.2  # what the client library gave back is sent again after so long
-
-# A record with one of these errors can never be sent; all other errors are temporary.
-REFUSALS = ("MSG_SIZE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD")
 
 
 class RecordRefused(Failure):
     """This one record can never be sent; the feed goes on with others."""
-
-
-@dataclass(slots=True)
-class _Record:
-    key: bytes | None
-    value: bytes | None
-    headers: list[tuple[str, str | bytes | None]]
 
 
 class Feed:
@@ -75,8 +63,6 @@ class Feed:
         waits for room, and gives up if that returns true. Raises UserError for settings or a ledger
         that would not do.
         """
-        from confluent_kafka import KafkaException
-
         self.settings = dict(settings or clients.default_settings("producer"))
         clients.refuse_risky(self.settings, accept_risk)
         self.topic, self.drain, self._stop = topic, drain, stop
@@ -99,17 +85,10 @@ class Feed:
         self._sent, self._confirmed = Gather(), Gather()
         self._lines: list[str] = []  # acknowledged, and not in the ledger yet
         self._numbers: list[int] = []
-        self._flying: dict[int, _Record] = {}  # in flight in the client library
-        self._again: dict[int, _Record] = {}  # failed in the library, to be sent again
-        self._again_at = 0.0
         self._noted = False  # whether the ledger has its "# again" line
-        self._broken = False  # the producer met a fatal error
         self._closing = threading.Event()
-        self._lock = threading.Lock()  # held while a record is handed to the producer
-        self._refusal = KafkaException
-        self._bootstrap = bootstrap
         self._expiry = Expiry(bootstrap)
-        self._producer = clients.producer(self.settings, bootstrap)
+        self._sender = Sender(self.settings, bootstrap, topic, self._delivered, self._refuse)
         self._thread = threading.Thread(target=self._take, name="acknowledgements", daemon=True)
         self._thread.start()
 
@@ -125,8 +104,8 @@ class Feed:
         """Hand over one record, and return its sequence number. Waits where the queue is full.
 
         `event_time` is in Unix milliseconds, now where it is None. `sequence` defaults to the next
-        number; a caller that passes it must keep it unique. Raises Failure where the feed can send
-        no more.
+        number; a caller that passes it must keep it unique. Raises RecordRefused for a record that
+        is known to be too large, and Failure where the feed can send no more.
         """
         number = self.next_sequence if sequence is None else sequence
         when = time.time_ns() // 1_000_000 if event_time is None else event_time
@@ -136,46 +115,24 @@ class Feed:
             (SEQUENCE_HEADER, b"%d" % number),
             (EVENT_TIME_HEADER, b"%d" % when),
         ]
-        self._produce(number, _Record(key, value, carried))
+        self._produce(Outgoing(number, key, value, carried))
         self.next_sequence = number + 1
         self.sent += 1
         self.pauses.sent()
         self._sent.add(number)
         return number
 
-    def _produce(self, number: int, record: _Record) -> None:
+    def _produce(self, record: Outgoing) -> None:
         while not self.error:
             try:
-                with self._lock:
-                    # Records to be sent again go first, or later records would overtake them.
-                    if not self._again and not self._broken:
-                        self._hand_over(number, record)
-                        return
-            except BufferError:
-                pass  # the queue is full: the cluster sets the pace
-            except self._refusal as error:
-                # Otherwise the topic is unknown for a moment, or the producer is broken.
-                if error.args[0].name() in REFUSALS:
-                    raise RecordRefused(f"record {number}", error.args[0].str()) from error
+                if self._sender.send(record):
+                    return
+            except Unsendable as why:
+                raise RecordRefused(f"record {record.tag}", str(why)) from why
             if self._stop():
-                raise Failure("feed", f"stopped before record {number} was sent")
-            self._closing.wait(0.005)
+                raise Failure("feed", f"stopped before record {record.tag} was sent")
+            self._closing.wait(0.005)  # the cluster sets the pace
         raise Failure("feed", self.error)
-
-    def _hand_over(self, number: int, record: _Record) -> None:
-        # Noted first: the other thread may have its acknowledgement before produce() returns.
-        self._flying[number] = record
-        try:
-            self._producer.produce(
-                self.topic,
-                record.value,
-                record.key,
-                headers=record.headers,
-                on_delivery=partial(self._delivered, number, record),
-            )
-        except BaseException:
-            del self._flying[number]
-            raise
 
     def outstanding(self) -> int:
         """How many records were handed over and have no answer yet."""
@@ -197,28 +154,21 @@ class Feed:
         self.pauses.end(self.outstanding())
         return self.missing()
 
-    def _delivered(self, number: int, record: _Record, error: Any, message: Any) -> None:
-        self._flying.pop(number, None)
-        if error is None:
-            now = time.time_ns() // 1_000_000
-            latency = message.latency() * 1000.0
-            partition, offset = message.partition(), message.offset()
-            self.pauses.acknowledged(partition, latency)
-            self._numbers.append(number)
-            # For a retry that it had already, the broker gives no offset.
-            offset = -1 if offset is None or offset < 0 else offset
-            check = checksum(number, record.key, record.value)
-            self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f} {check:x}")
-        elif error.name() in REFUSALS:
-            self.refused.add(number)
-            self._answered += 1
-            clients.log("feed").error("record %d can never be sent: %s", number, error.str())
-        else:
-            # message.timeout.ms=0 does not cover everything. The library fails records while all
-            # brokers start (the topic seems to have no partitions), and after a fatal error.
-            clients.log("feed").warning("given back, to be sent again: %s", error.str())
-            self._again[number] = record
-            self._again_at = time.monotonic() + AGAIN_SECONDS
+    def _delivered(self, record: Outgoing, message: Any) -> None:
+        number, now = record.tag, time.time_ns() // 1_000_000
+        latency = message.latency() * 1000.0
+        partition, offset = message.partition(), message.offset()
+        self.pauses.acknowledged(partition, latency)
+        self._numbers.append(number)
+        # For a retry that it had already, the broker gives no offset.
+        offset = -1 if offset is None or offset < 0 else offset
+        check = checksum(number, record.key, record.value)
+        self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f} {check:x}")
+
+    def _refuse(self, record: Outgoing, why: Unsendable) -> None:
+        self.refused.add(record.tag)
+        self._answered += 1
+        clients.log("feed").error("record %d can never be sent: %s", record.tag, why)
 
     def _take(self) -> None:
         """The thread that serves callbacks and flushes the ledger, until close."""
@@ -227,58 +177,29 @@ class Feed:
             while True:
                 closing = self._closing.is_set()
                 self._expiry.warn()
-                self._serve(0 if closing else 0.05)
+                self._sender.serve(0 if closing else 0.05)
                 now = time.monotonic()
-                again = (self._again or self._broken) and now >= self._again_at
                 enough = now - synced >= SYNC_SECONDS or len(self._numbers) >= SYNC_RECORDS
                 try:
-                    if again and not closing and not self.error:
-                        with self._lock:
-                            self._send_again()
+                    if self._sender.due and not closing and not self.error:
+                        self._send_again()
                     if self._numbers and (closing or enough):
                         self._flush_ledger()
                         synced = now
                 except OSError as error:
                     self.error = f"the ledger cannot be written: {error.strerror}"
                 # After an error only the answers to what is under way are waited for.
-                if (closing or (self.error and not self._flying)) and not self._numbers:
+                if (closing or (self.error and not self._sender.flying)) and not self._numbers:
                     return
         except Exception as error:  # noqa: BLE001 - whatever it is, send() must not wait for ever
             self.error = f"{type(error).__name__}: {error}"
 
-    def _serve(self, seconds: float) -> None:
-        """Serve the library's callbacks. A fatal error, raised once, marks the producer broken."""
-        from confluent_kafka import KafkaException
-
-        try:
-            self._producer.poll(seconds)
-        except KafkaException as error:
-            if not error.args[0].fatal():
-                raise
-            clients.log("feed").warning("a new producer is made: %s", error.args[0].str())
-            self._broken = True
-            self._again_at = time.monotonic() + AGAIN_SECONDS  # what is under way may still arrive
-
     def _send_again(self) -> None:
-        """Send what the library gave back, in order, with the numbers it had."""
-        from confluent_kafka import KafkaException
-
-        if self._broken:
-            # A broken producer takes nothing more, and has given back what it had not sent.
-            self._again.update(self._flying)
-            self._flying.clear()
-            self._producer = clients.producer(self.settings, self._bootstrap)
-            self._broken = False
+        """Send what the library gave back, with the numbers it had."""
         if self._writer is not None and not self._noted:
             self._writer.again()
             self._noted = True
-        try:
-            for number in sorted(self._again):
-                self._hand_over(number, self._again[number])
-                del self._again[number]
-        except (BufferError, KafkaException) as error:
-            clients.log("feed").warning("still to be sent again: %s", error)
-            self._again_at = time.monotonic() + AGAIN_SECONDS  # the rest a little later
+        self._sender.resend()
 
     def _flush_ledger(self) -> None:
         """Count what was acknowledged, once it is on disk. Raises OSError where that fails."""

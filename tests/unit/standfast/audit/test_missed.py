@@ -13,11 +13,13 @@ from typing import Any
 import pytest
 
 import connect
+from standfast import clients
 from standfast.audit import audit, refill, revive
 from standfast.audit.together import Partition, together
 from standfast.clients import default_settings
 from standfast.collect.config import Config, SinkConfig, reader
 from standfast.errors import Failure
+from standfast.feed import sender
 from standfast.ranges import Ranges
 from standfast.records import Record, content_hash, dead_letter_headers
 from standfast.servers.topic_log import Stretch, TopicLog
@@ -211,7 +213,8 @@ def test_a_header_that_is_no_text_breaks_no_replay_and_no_look_for_a_feed(
     consumer.close()
     written = json.loads(line(first))
     assert (written["value"], written["headers"]) == ("v", None)
-    monkeypatch.setattr(connect, "producer", lambda *_: kafka.producer)
+    monkeypatch.setattr(clients, "producer", lambda *_, **__: kafka.producer)
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
     into = IntoTopic(lab(), "copies", same=True)
     into.write(second)
     assert (into.written, sum(into.refused.values())) == (0, 1)

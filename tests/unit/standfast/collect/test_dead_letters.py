@@ -8,7 +8,7 @@ from confluent_kafka import KafkaError
 from standfast.collect import dead_letters
 from standfast.collect.dead_letters import DeadLetters
 from standfast.records import VALUE_LEFT_OUT
-from tests.unit.kafka_base import Kafka
+from tests.unit.kafka_base import Kafka, until
 from tests.unit.standfast.sinks.sinks_base import record
 
 BAD = record(7, b"bad")
@@ -40,7 +40,7 @@ def test_one_that_is_not_confirmed_does_not_count_and_is_not_sent_again(
     for _ in range(2):
         assert letters.send([(BAD, "not JSON")]) == {}
         assert "not confirmed yet" in letters.error
-        assert len(letters._producer) == 1
+        assert letters._sender and letters._sender.flying == 1
 
 
 def test_one_that_is_too_large_goes_without_its_value(kafka: Kafka, letters: DeadLetters) -> None:
@@ -52,9 +52,11 @@ def test_one_that_is_too_large_goes_without_its_value(kafka: Kafka, letters: Dea
 
 
 def test_one_that_the_brokers_refuse_is_told_with_their_reason(
-    kafka: Kafka, letters: DeadLetters
+    kafka: Kafka, letters: DeadLetters, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    kafka.refuse(KafkaError.TOPIC_AUTHORIZATION_FAILED)
-    assert letters.send([(BAD, "not JSON")]) == {}
+    monkeypatch.setattr(dead_letters, "CONFIRM_SECONDS", 0.1)
+    kafka.refuse(*[KafkaError.TOPIC_AUTHORIZATION_FAILED] * 1000)
+    until(lambda: letters.send([(BAD, "not JSON")]) or "uthoriz" in letters.error, "the reason")
+    assert not letters._confirmed
     assert "dead-letter topic dead: " in letters.error
     assert "uthoriz" in letters.error

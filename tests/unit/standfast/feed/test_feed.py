@@ -140,8 +140,8 @@ def test_what_the_library_gives_back_is_sent_again_before_what_follows_it(
     with feed(broker, tmp_path, settings=FOURS) as f:
         for number in range(1, 4):
             f.send(b"k", b"%d" % number)
-        f._producer.purge()
-        until(lambda: len(f._again) == 3, "three given back")
+        f._sender._producer.purge()
+        until(lambda: len(f._sender._again) == 3, "three given back")
         f.send(b"k", b"4")
     assert log(broker) == [(1, b"1"), (2, b"2"), (3, b"3"), (4, b"4")]
     ledger = read_ledger(tmp_path / "l")
@@ -154,7 +154,7 @@ def test_a_topic_that_a_starting_broker_denied_is_written_soon_after(broker: Kaf
 
     def denied() -> bool:
         try:
-            f._producer.produce("trades", b"knock")
+            f._sender._producer.produce("trades", b"knock")
         except KafkaException as error:
             return bool(error.args[0].name() == "_UNKNOWN_TOPIC")
         return False
@@ -176,7 +176,7 @@ def test_after_a_fatal_error_a_new_producer_sends_what_waited_in_its_order(
     with feed(broker, tmp_path, settings=FOURS) as f:
         for _ in range(3):
             f.send(b"k", b"v")
-        fatal(f._producer)
+        fatal(f._sender._producer)
         f.send(b"k", b"v")
     assert numbers(broker) == [1, 2, 3, 4]
 
@@ -189,7 +189,7 @@ def test_after_a_fatal_error_what_was_under_way_is_sent_again(
         for _ in range(4):
             f.send(b"k", b"v")
         until(lambda: log(broker), "the broker has them, and does not say so")
-        fatal(f._producer)
+        fatal(f._sender._producer)
     assert numbers(broker) == [1, 2, 3, 4] * 2
     assert not read_ledger(tmp_path / "l").once
 
@@ -198,7 +198,7 @@ def test_an_acknowledgement_that_overtakes_the_call_of_the_library_is_an_answer(
     broker: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     f = feed(broker, tmp_path)
-    library = f._producer
+    library = f._sender._producer
 
     class Preempted:
         """The library, where the thread that called it gets no time for a while."""
@@ -212,18 +212,18 @@ def test_an_acknowledgement_that_overtakes_the_call_of_the_library_is_an_answer(
             )
             assert answered.wait(20)
 
-    monkeypatch.setattr(f, "_producer", Preempted())
+    monkeypatch.setattr(f._sender, "_producer", Preempted())
     f.send(b"k", b"v")
     assert f.close() == Ranges()
-    assert not f._flying
+    assert not f._sender.flying
 
 
 def test_a_record_that_can_never_be_sent_is_named_and_the_others_go_on(
     broker: Kafka, tmp_path: Path
 ) -> None:
-    with feed(broker, tmp_path) as f:
+    with feed(broker, tmp_path, settings={**SAFE, "message.max.bytes": "1000000"}) as f:
         f.send(b"k", b"1")
-        with pytest.raises(RecordRefused, match=r"record 2: .*Message size too large"):
+        with pytest.raises(RecordRefused, match=r"record 2: .*too large for this producer"):
             f.send(b"k", bytes(2_000_000))
         f.send(b"k", b"3", sequence=3)
     assert read_ledger(tmp_path / "l").acknowledged == Ranges([(1, 1), (3, 3)])

@@ -15,8 +15,10 @@ from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
 
 import connect
 from cluster.model import Cluster
+from standfast import clients
 from standfast.audit.audit import MARGIN
 from standfast.errors import Failure, UserError
+from standfast.feed import sender
 from standfast.servers import topic_log
 from standfast.servers.topic_log import TopicLog
 from tasks.audit import audit as auditing
@@ -152,7 +154,8 @@ def made(monkeypatch: pytest.MonkeyPatch) -> Made:
     for door in (connect, connect.servers):
         monkeypatch.setattr(door, "consumer", made.consumer)
     monkeypatch.setattr(connect, "admin", made.admin)
-    monkeypatch.setattr(connect, "producer", lambda *_: made.producer)
+    monkeypatch.setattr(clients, "producer", lambda *_, **__: made.producer)
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
     monkeypatch.setattr(auditing, "moment", lambda option, text: int(text) if text else None)
     monkeypatch.setattr(auditing, "time", SimpleNamespace(time=lambda: NOON))
     monkeypatch.setattr(replay, "time", clock_of(lambda seconds: None))
@@ -352,12 +355,11 @@ def test_what_the_topic_refuses_is_counted(made: Made, capsys: pytest.CaptureFix
     assert said.count("1 were refused: ") == 2
 
 
-def test_a_full_queue_waits_for_room() -> None:
+def test_a_full_queue_waits_for_room(made: Made) -> None:
     """What is sent is bounded: the memory is, too."""
-    producer = FakeProducer()
+    producer = made.producer
     producer.room = 2
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(connect, "producer", lambda *_: producer)
         target = IntoTopic(lab(), "copies", same=True)
         patch.setattr(target, "_serve", lambda seconds: producer.poll(0) if seconds else None)
         for offset in range(10):
@@ -381,7 +383,7 @@ def test_the_producer_acknowledges_at_every_copy(
     made: Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked: dict[str, str] = {}
-    monkeypatch.setattr(connect, "producer", lambda _, s: asked.update(s) or made.producer)
+    monkeypatch.setattr(clients, "producer", lambda s, *_, **__: asked.update(s) or made.producer)
     assert run("topic:copies") == 0
     assert (asked["acks"], asked["enable.idempotence"]) == ("all", "true")
 
@@ -389,7 +391,7 @@ def test_the_producer_acknowledges_at_every_copy(
 def test_on_a_cluster_that_is_no_lab_somebody_has_to_say_yes(
     made: Made, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    real = SimpleNamespace(is_lab=False)
+    real = SimpleNamespace(is_lab=False, bootstrap="127.0.0.1:1")
     monkeypatch.setattr(connect, "begin", lambda doing: real)
     monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: False))
     assert run("topic:copies") == 2
