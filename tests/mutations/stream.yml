@@ -17,7 +17,7 @@ consumers/standfast/feed/sender.py:
     - why: A record that was given back is not forgotten.
       text: self._again[ticket] = record
       becomes: pass
-    - why: No batch overtakes one that was refused.
+    - why: The producer stops at a refused batch.
       text: self._settings["enable.gapless.guarantee"] = "true"
       becomes: pass
     - why: A record is refused for its size only if it fails alone.

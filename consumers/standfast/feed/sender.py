@@ -4,6 +4,9 @@ Kafka's `max.message.bytes` limits the batch, and librdkafka never splits a batc
 So the batches are sized by the topic's limit. Where that cannot be read, or is lowered later, the
 producer stops at the first refused batch (`enable.gapless.guarantee`), and a new one goes on from
 there with smaller batches. A record is refused only if it fails alone.
+
+The library may have the next batch ready when it stops. If the refused batch was the producer's
+first in its partition, the broker takes that next one, out of order.
 """
 
 from __future__ import annotations
