@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from tasks.audit.audit import Found
 
 NAMED = 12  # ranges that are named one by one
+LISTED = 100  # with more partitions than this, the empty and healthy ones share a row
 COLOURS = {0: "bold green", 3: "bold yellow"}
 
 
@@ -56,7 +57,9 @@ def _table(name: str, audit: Audit) -> Table:
     titles = ("in the log", "missing", "changed", "stray", "gone", "waiting", "dead letters")
     for title in titles:
         table.add_column(title, justify="right")
-    for part in audit.partitions:
+    many_parts = len(audit.partitions) > LISTED
+    shown = [p for p in audit.partitions if not many_parts or p.log or p.dead or not p.good]
+    for part in shown:
         bad = [len(part.missing), len(part.changed), len(part.stray), len(part.gone)]
         table.add_row(
             f"{part.topic}/{part.number}",
@@ -65,6 +68,8 @@ def _table(name: str, audit: Audit) -> Table:
             f"{len(part.waiting):,}",
             f"{len(part.dead):,}",
         )
+    if empty := len(audit.partitions) - len(shown):
+        table.add_row(many(empty, "empty partition"), "0")
     return table
 
 

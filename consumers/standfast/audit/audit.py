@@ -23,7 +23,17 @@ from standfast.collect.topic_ids import topic_id
 from standfast.errors import Failure
 from standfast.ranges import Ranges
 from standfast.records import record_of
-from standfast.servers.topic_log import ANSWER, PAUSE, Stretch, at, following, partitions
+from standfast.servers.topic_log import (
+    ANSWER,
+    EARLIEST,
+    LATEST,
+    PAUSE,
+    Stretch,
+    at,
+    following,
+    partitions,
+    watermarks,
+)
 from standfast.sinks.base import Unavailable
 from standfast.supervision import turns
 
@@ -127,13 +137,16 @@ def audited(
     try:
         topic = Topic(name, topic_id(config.bootstrap, name), _compacted(config, name), until)
         spans = _spans(consumer, name, since, until)
-        patience = time.monotonic() + TRANSACTION
         # Open the sink after reading the committed offsets: all below them is stored by then.
         with closing(config.open_sink(create=False)) as sink:
-            for number, span in spans.items():
-                found = _partition(consumer, sink, topic, number, span)
-                found["open"] = opened(consumer, peek, topic, number, span.end, patience)
-                yield found
+            rows = [_partition(consumer, sink, topic, n, span) for n, span in spans.items()]
+        highs = watermarks(peek, name, list(spans), LATEST)
+        patience = time.monotonic() + TRANSACTION
+        for found in rows:
+            number, end = found["partition"], found["end"]
+            behind = highs[number] > end  # else no transaction can hold anything back
+            found["open"] = opened(consumer, peek, topic, number, end, patience) if behind else None
+            yield found
     except KafkaException as error:
         raise Failure("kafka", f"{name} cannot be read: {error.args[0].str()}") from error
     except Unavailable as error:
@@ -171,8 +184,7 @@ def _spans(consumer: Consumer, topic: str, since: int | None, until: int | None)
     numbers = partitions(consumer, topic)
     places = [TopicPartition(topic, number) for number in numbers]
     committed = {p.partition: p.offset for p in consumer.committed(places, timeout=ANSWER)}
-    marks = {p.partition: consumer.get_watermark_offsets(p, timeout=ANSWER) for p in places}
-    low, high = ({n: mark[side] for n, mark in marks.items()} for side in (0, 1))
+    low, high = (watermarks(consumer, topic, numbers, side) for side in (EARLIEST, LATEST))
     starts = low if since is None else at(consumer, topic, high, since - MARGIN)
     ends = high if until is None else at(consumer, topic, high, until + MARGIN)
     return {n: Span(low[n], starts[n], ends[n], max(0, committed[n])) for n in numbers}
@@ -181,8 +193,6 @@ def _spans(consumer: Consumer, topic: str, since: int | None, until: int | None)
 def _partition(
     consumer: Consumer, sink: Sink, topic: Topic, number: int, span: Span
 ) -> dict[str, Any]:
-    from confluent_kafka import TopicPartition
-
     end = ENDLESS if topic.until is None else span.end
     bounds = (topic.id, number, span.start, end)
     log = Stretch(consumer, topic.name, number, span.start, span.end)
@@ -192,11 +202,15 @@ def _partition(
     kinds, cut = letters(sink, (topic.id, number, 0 if from_the_first else span.start, end))
     # Look for deleted records only if the topic is not compacted and is read from its start.
     whole = not topic.compacted and from_the_first
-    older = highest(sink, topic.id, number, span.first) if whole else None
+    older = highest(sink, topic.id, number, span.first) if whole and span.first else None
     # The sink alone rightly holds what retention deleted, what compaction removed, and what was
     # written during the audit.
-    low, high = consumer.get_watermark_offsets(TopicPartition(topic.name, number), timeout=ANSWER)
-    rightly = Ranges((a, b - 1) for a, b in ((0, low), (span.end, high)) if a < b)
+    rightly = Ranges()
+    if part.stray:
+        low, high = (
+            watermarks(consumer, topic.name, [number], s)[number] for s in (EARLIEST, LATEST)
+        )
+        rightly = Ranges((a, b - 1) for a, b in ((0, low), (span.end, high)) if a < b)
     stray = Ranges() if topic.compacted else part.stray - rightly
     return {
         "topic_id": topic.id,

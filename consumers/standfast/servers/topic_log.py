@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 ANSWER = 10.0  # seconds for one question to the brokers
 PAUSE = 0.2  # seconds between two questions
 BATCH = 10_000
+AT_ONCE = 1000  # partitions in one request: the library's work grows with the square
+EARLIEST, LATEST = -2, -1  # in place of a time: a partition's first offset, and its end
 WAIT = 0.1  # seconds in which a batch fills
 SILENCE = 30.0  # seconds without a word of a partition, after which it counts as unreadable
 READING = 10.0  # seconds for reading, at least, however long finding the ends took
@@ -52,6 +54,29 @@ def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> di
             raise KafkaException(place.error)
     found = {place.partition: place.offset for place in answers}
     return {n: found[n] if 0 <= found[n] <= end else end for n, end in ends.items()}
+
+
+def watermarks(consumer: Consumer, topic: str, numbers: Sequence[int], side: int) -> dict[int, int]:
+    """Return each partition's first offset (`side` EARLIEST) or end (LATEST), with one request to a
+    leader for many partitions. Raises KafkaException if the brokers fail for SILENCE seconds.
+    """
+    from confluent_kafka import KafkaException, TopicPartition
+
+    found: dict[int, int] = {}
+    for start in range(0, len(numbers), AT_ONCE):
+        asked = [TopicPartition(topic, n, side) for n in numbers[start : start + AT_ONCE]]
+        for _ in turns(SILENCE, PAUSE):
+            try:
+                answers = consumer.offsets_for_times(asked, timeout=ANSWER)
+                error = next((place.error for place in answers if place.error), None)
+            except KafkaException as failed:
+                error = failed.args[0]
+            if error is None:
+                break
+        else:
+            raise KafkaException(error)
+        found |= {place.partition: place.offset for place in answers}
+    return found
 
 
 @dataclass(frozen=True)
