@@ -42,6 +42,7 @@ from tasks.audit.screen import show, times
 
 BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
 SECONDS = 600.0  # for one host to read a small log, and its part of the sink
+PARTITION = 0.2  # seconds more for each partition: its first fetch
 SLOWEST = 1e6  # bytes of log per second: the slowest reading that the audit waits for
 T = TypeVar("T")
 LENGTHS = {"d": "days", "h": "hours", "m": "minutes"}
@@ -109,8 +110,7 @@ class Found:
 def main(collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool) -> int:
     """Audit, print it, and return the exit code; see Found."""
     found = audit(connect.begin("audit of"), collector, topic, since, until, ledger)
-    whole = not (topic or since or until or ledger)
-    note(found.cluster, found.audits, whole, len(found.unlogged))
+    note(found.cluster, found.audits, not (since or until), len(found.unlogged))
     if as_json:
         print(json.dumps(as_object(found), indent=1))
     else:
@@ -185,7 +185,9 @@ def moment(option: str, text: str) -> int | None:
 def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     """Audit one collector on all hosts that keep a part of its sink."""
     line = command(cluster, name, "audit", asked.options())
-    answers = printed(cluster, name, line, patience(cluster.promise, asked))
+    parts = sum(cluster.topics[topic].partitions for topic in cluster.collectors[name].topics)
+    seconds = patience(cluster.promise, asked) + parts * PARTITION
+    answers = printed(cluster, name, line, seconds)
     for host, answer in answers.items():
         if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
             answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")

@@ -18,13 +18,15 @@ FINDINGS = ("log", "missing", "changed", "stray", "gone", "dead")
 
 
 def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int = 0) -> None:
-    """Write each collector's audit as metrics on every machine that answers. An audit of less than
-    the `whole` log is written only if it found a fault, since it says nothing of the rest. `lost`
-    counts the records that are in a ledger and not in the log.
+    """Write each collector's audit as metrics on every machine that answers. `whole` says that no
+    time range was given. An audit of a time range, or of some of a collector's topics, is written
+    only if it found a fault, since it says nothing of the rest. `lost` counts the records that are
+    in a ledger and not in the log.
     """
     commands = []
     for name, audit in audits.items():
-        if whole or lost or not audit.good:
+        every = {p.topic for p in audit.partitions} >= set(cluster.collectors[name].topics)
+        if (whole and every) or lost or not audit.good:
             path, content = f"{METRICS}/audit-{name}.prom", text(_samples(name, audit, lost))
             commands += [f"printf %s {shlex.quote(content)} > {path}.new", f"mv {path}.new {path}"]
     if commands:

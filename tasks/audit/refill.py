@@ -11,6 +11,7 @@ import json
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from rich.console import Console
@@ -21,8 +22,10 @@ import connect
 import tasks
 from cluster.model import Cluster
 from standfast.audit.together import Audit
+from standfast.ranges import Ranges
 from tasks import lock
 from tasks.audit import audit as auditing
+from tasks.audit.noted import note
 from tasks.audit.screen import many, show
 
 SECONDS = 600.0  # for one part
@@ -37,6 +40,7 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     missing = found.count("missing")
+    note(cluster, found.audits, not (since or until))
     if found.unasked:
         connect.die("refill: not every host could be asked, so what is missing is not known")
     if not missing:
@@ -47,11 +51,21 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
     try:
-        return bring_all(cluster, console, found, missing, rate)
+        code = bring_all(cluster, console, found, missing, rate)
+        if not code:  # the sinks have committed each record that was missing
+            note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
+            if topic or since or until:
+                console.print("next: fab audit; the alarm ends with an audit of the whole log")
+        return code
     except OSError as error:
         connect.die(f"refill: {error}\nnext: fab refill goes on from here")
     except KeyboardInterrupt:
         connect.die("refill: interrupted; fab refill goes on from here", code=130)
+
+
+def filled(audit: Audit) -> Audit:
+    """Return the audit as it stands once all that was missing is stored. Pure."""
+    return replace(audit, partitions=tuple(replace(p, missing=Ranges()) for p in audit.partitions))
 
 
 def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool) -> int:
