@@ -5,6 +5,7 @@ Over 300 lines: it is the one list of all that an inventory may say.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -184,7 +185,8 @@ class SqliteSink:
 @dataclass(frozen=True)
 class PostgresqlSink:
     """An external PostgreSQL. Its password is in a file on the controller. `decrypt` is the command
-    that prints the file's content, or () if the file is not encrypted.
+    that prints the file's content, or () if the file is not encrypted. `sslmode` is libpq's: by
+    default verify-full with an `authority` (a file of PEM certificates), and prefer without.
     """
 
     name: str
@@ -195,7 +197,23 @@ class PostgresqlSink:
     port: fields.AnyPort = 5432
     kind: Literal["postgresql"] = "postgresql"
     decrypt: fields.Words = ()
+    sslmode: Literal["disable", "prefer", "require", "verify-ca", "verify-full"] | None = None
+    authority: fields.File | None = None
     on_each_host: ClassVar[bool] = False
+
+    def trusted(self) -> str:
+        """Return the certificates in `authority`, without a key that lies there. Raises OSError."""
+        assert self.authority
+        place = f"sinks.{self.name}.authority: {self.authority}"
+        remedy = "put the PEM certificate of the database's authority into it"
+        try:
+            text = fields.read(self.authority, 2**20)
+        except (OSError, UnicodeDecodeError) as error:
+            raise OSError(f"{place} cannot be read ({error}); {remedy}") from None
+        found = re.findall(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", text)
+        if not found:
+            raise OSError(f"{place} holds no certificate; {remedy}")
+        return "".join(f"{one}\n" for one in found).replace("\r", "")
 
     def logins(self) -> list[tuple[str, ...]]:
         """Host, port, database, user and password of each server. Raises OSError as password()."""

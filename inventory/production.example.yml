@@ -126,6 +126,8 @@ sinks:
     database: trades
     user: standfast
     password_file: inventory/secrets/warehouse.password
+    sslmode: verify-full   # libpq's; without these two keys the link may be plaintext, and `make verify` says so
+    authority: inventory/warehouse-ca.crt   # who signed the server's certificate, which must name `host`
     # decrypt: [sops, --decrypt]    # where that file is encrypted: it gets the path, and prints the password
 
 # Changes to the producer's settings (librdkafka's names): of `standfast feed`, and of the collectors

@@ -20,12 +20,21 @@ from cluster.files import layout, readback
 from cluster.files.entrances import Entrance, entrances, listens, of_monitor
 from cluster.files.templating import as_yaml, environment
 from cluster.files.unitfile import quoted
-from cluster.model import Cluster, Collector, Host, Machine, Monitor, Script, Stage, Witness
+from cluster.model import (
+    Cluster,
+    Collector,
+    Host,
+    Machine,
+    Monitor,
+    PostgresqlSink,
+    Script,
+    Stage,
+    Witness,
+)
 from cluster.monitoring import agent, rules
 from cluster.security.grants import grants
 from cluster.security.identities import MONITORING, subject
 from cluster.security.quotas import quotas
-from cluster.settings import record_size
 from cluster.settings import values as settings
 from cluster.settings.protocol import newest
 
@@ -324,12 +333,13 @@ class _Renderer:
             files["collector.toml"] = self.text(
                 name, "consumers/collector.toml", sink=sink,
                 risk=cluster.risks.get(f"sinks.{sink.name}.kind"),
-                largest=max(record_size.limit(cluster, topic) for topic in consumer.topics),
                 bootstrap=cluster.bootstrap.split(","), **values,
             )  # fmt: skip
             if logins := sink.logins():
                 files["pgpass"] = readback.pgpass(logins)
                 secrets = frozenset({"pgpass"})
+            if isinstance(sink, PostgresqlSink) and sink.authority:
+                files["sink-ca.crt"] = sink.trusted()
             running: dict[str, object] = {"command": None, "watchdog": True}
         else:
             own = self.artifacts.scripts.get(name)

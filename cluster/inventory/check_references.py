@@ -85,6 +85,9 @@ def _sinks(d: Draft) -> None:
             d.problem(f"sinks.{name}", "must be at most 31 lower-case letters, digits and hyphens")
         if not isinstance(sink, PostgresqlSink):
             continue
+        if sink.sslmode and sink.sslmode.startswith("verify") != bool(sink.authority):
+            what = "verify-full and verify-ca need an authority, and no other mode takes one"
+            d.problem(f"sinks.{name}.sslmode", f"is {sink.sslmode}: {what}")
         path = f"sinks.{name}.host"
         if d.lab is not None:
             if sink.host not in databases:

@@ -98,6 +98,7 @@ def files(cluster: Cluster) -> dict[str, bytes]:
     """
     paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
     paths += [*cluster.secrets, *(monitor.alertmanager for monitor in cluster.monitors.values())]
+    paths += [getattr(sink, "authority", None) for sink in cluster.sinks.values()]
     for script in cluster.consumers.values():
         if isinstance(script, Script):
             paths += [connect.ROOT / path for path in (*script.files, script.requirements) if path]
