@@ -18,6 +18,7 @@ from standfast.collect.config import Config, load
 from standfast.errors import Failure
 from standfast.ranges import Gather, Ranges
 from standfast.sinks.base import Unavailable
+from standfast.sinks.postgresql import PostgresSink
 
 if TYPE_CHECKING:
     import argparse
@@ -54,6 +55,9 @@ def run(args: argparse.Namespace) -> int:
     try:
         sink.open()
         found = canary(sink, args.canary) if args.canary else tally(sink)
+        if isinstance(sink, PostgresSink):
+            mode = config.sink.connect.get("sslmode", "prefer")
+            found = {**found, "link": {"sslmode": mode, "encrypted": sink.encrypted}}
     except Unavailable as error:
         raise Failure("sink", f"{error}") from error
     finally:

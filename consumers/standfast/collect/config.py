@@ -23,7 +23,8 @@ REQUIRED = ("name", "group", "instance", "topics", "dead_letter", "bootstrap")  
 @dataclass(slots=True)
 class SinkConfig:
     """Where records are kept. `kind` is "sqlite", which has a `path`, or "postgresql", which has
-    all else. `passfile` is libpq's file of passwords.
+    all else. `passfile` is libpq's file of passwords, `sslmode` is libpq's too, and
+    `authority` has the certificates that the server's is verified with.
     """
 
     kind: str
@@ -33,12 +34,23 @@ class SinkConfig:
     database: str = ""
     user: str = ""
     passfile: Path | None = None
+    sslmode: str = ""
+    authority: Path | None = None
 
     @property
     def connect(self) -> dict[str, object]:
         """libpq's connection parameters."""
         place = {"host": self.host, "port": self.port, "dbname": self.database, "user": self.user}
-        return {**place, **({"passfile": str(self.passfile)} if self.passfile else {})}
+        place |= {"passfile": str(self.passfile)} if self.passfile else {}
+        return place | tls(self.sslmode, self.authority)
+
+
+def tls(sslmode: str | None, authority: Path | None) -> dict[str, str]:
+    """libpq's parameters for a sink's TLS. An authority alone means verify-full."""
+    mode = sslmode or ("verify-full" if authority else "")
+    found = {"sslmode": mode} if mode else {}
+    # libpq prefers GSSAPI to TLS, and would then look at no certificate.
+    return found | ({"sslrootcert": str(authority), "gssencmode": "disable"} if authority else {})
 
 
 @dataclass(slots=True)
@@ -85,6 +97,8 @@ def load(path: Path) -> Config:
         raise UserError(f"{path}: sink.kind", what)
     if sink.passfile:
         sink.passfile = path.parent / sink.passfile
+    if sink.authority:
+        sink.authority = path.parent / sink.authority
     wanted = {name: getattr(config, name) for name in REQUIRED}
     if sink.kind == "postgresql":
         wanted |= {f"sink.{name}": getattr(sink, name) for name in ("host", "database", "user")}

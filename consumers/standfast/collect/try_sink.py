@@ -23,6 +23,11 @@ if TYPE_CHECKING:
 
 # What PostgreSQL's sentence contains, and what to do. libpq gives no code where a login failed.
 REMEDIES = {
+    "does not support SSL": "set ssl = on in postgresql.conf, with a certificate for {host}",
+    "certificate verify failed": "name the authority that signed the server's certificate in the "
+    "sink's authority, and see that the certificate has not expired",
+    "does not match host name": "give the server a certificate for {host}, or use its name as host",
+    "root certificate file": "name a file of PEM certificates as the sink's authority",
     "no password supplied": "put the password of {user} into the sink's password_file",
     "password authentication failed": "put the password of {user} into the sink's password_file",
     "no pg_hba.conf entry": "let {user} in from every host of the cluster, in pg_hba.conf",

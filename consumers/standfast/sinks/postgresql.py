@@ -25,8 +25,10 @@ BOUND = 4.0  # seconds for one transaction: well under the watchdog's ten
 # notice within seconds, or the collector that takes over waits until the machine is back.
 LET_GO = (
     "-c tcp_keepalives_idle=2 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3 "
-    f"-c tcp_user_timeout={int(BOUND * 1000)} -c idle_in_transaction_session_timeout=10s"
+    f"-c tcp_user_timeout={int(BOUND * 1000)}"
 )
+# A reader holds its snapshot while it waits for Kafka, and locks no record.
+IDLE_WRITER, IDLE_READER = "10s", "0"
 COPY_FROM = 50  # records; fewer are not worth the round trips that COPY adds
 TEXT, INT, BYTES = 25, 20, 17  # PostgreSQL's numbers of the types; below, those of schema.RECORD
 TYPES = [TEXT, TEXT, INT, INT, BYTES, BYTES, TEXT, INT, INT, TEXT, INT, BYTES, INT, TEXT, INT]
@@ -60,6 +62,11 @@ class PostgresSink(Sink):
         """See Sink."""
         return "postgresql://{user}@{host}:{port}/{dbname}".format(**self._connect)
 
+    @property
+    def encrypted(self) -> bool:
+        """Whether the open connection uses TLS."""
+        return self._connection is not None and self._connection.pgconn.ssl_in_use
+
     def open(self) -> None:
         """See Sink."""
         if self._connection is not None:
@@ -85,6 +92,7 @@ class PostgresSink(Sink):
         """Return a connection with a statement time-out of `seconds`; 0 is none."""
         import psycopg
 
+        idle = IDLE_WRITER if self._create else IDLE_READER
         return psycopg.connect(
             **self._connect,  # type: ignore[arg-type]
             autocommit=True,
@@ -100,6 +108,7 @@ class PostgresSink(Sink):
             # No sequential scans: new tables have no statistics, and a look-up of a batch
             # would read the whole table until the first ANALYZE. No query is worth compiling.
             options=f"-c statement_timeout={int(seconds * 1000)} "
+            f"-c idle_in_transaction_session_timeout={idle} "
             f"-c synchronous_commit=on -c enable_seqscan=off -c jit=off {LET_GO}",
         )
 
