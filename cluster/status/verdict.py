@@ -17,8 +17,8 @@ from dataclasses import dataclass
 
 from cluster.model import Cluster
 from cluster.observed.seen import Snapshot
-from cluster.status.causes import causes, certificates, unasked
 from cluster.status import authority
+from cluster.status.causes import causes, certificates, unasked
 from cluster.status.explain import (
     Cause,
     Explain,

@@ -24,6 +24,7 @@ from cluster.preflight import preflight
 from cluster.preflight.preflight import Seen, Survey
 from cluster.preflight.reach import CONTROLLER, Knock
 from standfast.collect import try_sink
+from standfast.collect.config import tls
 from standfast.errors import Failure, UserError
 from standfast.sinks.postgresql import PostgresSink
 from tests.verify import machines
@@ -142,6 +143,7 @@ def database(cluster: Cluster, sink: PostgresqlSink, host: str) -> list[Finding]
         "dbname": sink.database,
         "user": sink.user,
         "password": sink.password(),
+        **tls(sink.sslmode, sink.authority),
     }
     ways = {port: f"{server}:{sink.port}" for port, server in zip(ports, servers, strict=True)}
     said = ""

@@ -12,7 +12,7 @@ from cluster.health.finding import Finding
 from cluster.renewal.certificates import due
 from cluster.security.identities import SERVERS, of_machine, operator
 from connect import authority
-from tests.verify import enforced
+from tests.verify import enforced, sink_link
 from tests.verify.looks import Looks
 from tests.verify.outcome import hold
 from tests.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
@@ -29,6 +29,11 @@ def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:
             for one, why in found.items()
         ]
     )
+
+
+def test_the_link_to_a_sink_is_verified(looks: Looks, broker: str, collector: str) -> None:
+    """{collector}'s sink is local, or verified"""
+    sink_link.check(connect.cluster(), looks.artifacts.host.link, broker, collector)
 
 
 @pytest.fixture(scope="module")
