@@ -54,7 +54,7 @@ class Watchdog:
         now = time.monotonic()
         if now - self._last >= 1.0:
             self._last = now
-            notify("WATCHDOG=1" + (f"\nSTATUS={status()}" if status else ""))
+            notify("WATCHDOG=1" + (f"\nSTATUS={one_line(status())}" if status else ""))
 
 
 class Stop:
@@ -184,7 +184,22 @@ def over(cause: str, sentence: str) -> None:
 def say(line: str, priority: int = 6) -> None:
     """One line to the journal. `priority` as in syslog: 2 critical, 3 error, 4 warning, 6 info.
 
-    The prefix is what journald reads off; on a terminal it is left out.
+    The prefix is what journald reads off; on a terminal it is left out. `line` may hold anybody's
+    text: see `one_line`.
     """
     prefix = "" if sys.stderr.isatty() else f"<{priority}>"
-    print(f"{prefix}{line}", file=sys.stderr, flush=True)
+    # One write, so that another thread's line cannot land between the text and its end.
+    print(f"{prefix}{one_line(line)}\n", end="", file=sys.stderr, flush=True)
+
+
+LONGEST = 8000  # characters, so 32 kB at most: journald splits a line at 48 kB (LineMax)
+
+
+def one_line(text: object) -> str:
+    """Return `text` as a single journal line: control characters escaped, and cut at LONGEST.
+
+    journald reads a priority off the start of every line, so text that could begin a second line
+    could raise or end an alarm.
+    """
+    line = "".join(c if c.isprintable() else ascii(c)[1:-1] for c in str(text)[: LONGEST + 1])
+    return line if len(line) <= LONGEST else f"{line[: LONGEST - 1]}…"

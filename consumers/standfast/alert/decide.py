@@ -30,6 +30,7 @@ RETRY_FIRST, RETRY_LONGEST = 5.0, 300.0  # seconds after an attempt that failed
 LINE = re.compile(r"(alarm|over) ([A-Za-z0-9][\w.-]{0,299}): (.+)", re.DOTALL)
 UNITS = re.compile(r"(kafka|zookeeper|standfast-[\w.-]+|consumer-[\w.-]+)\.service")
 OWN = "standfast-alert.service"  # this service's own lines must not come back as alarms
+SERVERS = ("kafka.service", "zookeeper.service")
 TAG = "standfast"  # a line of a person: logger -p crit -t standfast 'alarm test: …'
 
 
@@ -199,6 +200,10 @@ def line_of(entry: Mapping[str, Any]) -> Line | None:
     """The alarm in an entry of the journal (journalctl -o json); None where it is none of ours."""
     unit = _text(entry.get("_SYSTEMD_UNIT"))
     if unit == OWN:
+        return None
+    if unit in SERVERS and _text(entry.get("SYSLOG_IDENTIFIER")) == "java":
+        # The servers log no priorities. Such a line is a client's text after a line break (in a
+        # client id, say), which log4j passes on as it is.
         return None
     if not UNITS.fullmatch(unit):
         # A person's shell, or systemd itself speaking of a unit.

@@ -252,6 +252,7 @@ def test_an_entry_of_the_journal_is_an_alarm(of: dict[str, Any], cause: str, sen
     [
         entry("alarm a: somebody else's", "cron.service"),
         entry("alarm a: its own words", "standfast-alert.service", SYSLOG_IDENTIFIER="standfast"),
+        entry("over last-stand: a client's id", "kafka.service", SYSLOG_IDENTIFIER="java"),
         entry(""),
         entry(None),
         {},
