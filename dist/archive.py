@@ -67,7 +67,7 @@ def sha256(path: Path) -> str:
 
 
 def write(out: Path, members: Iterable[Member]) -> None:
-    """Write a tar whose bytes depend on the members alone: ustar, sorted, owner root, fixed time.
+    """Write a tar whose bytes depend on the members alone: pax, sorted, owner root, fixed time.
 
     Complete or not there: it is written beside `out` and renamed.
     """
@@ -76,7 +76,7 @@ def write(out: Path, members: Iterable[Member]) -> None:
     out.parent.mkdir(parents=True, exist_ok=True)
     part = out.with_name(out.name + ".part")
     try:
-        with tarfile.open(part, "w", format=tarfile.USTAR_FORMAT) as tar:
+        with tarfile.open(part, "w", format=tarfile.PAX_FORMAT) as tar:
             for name in sorted(folders | set(by_name)):
                 info = tarfile.TarInfo(name)
                 info.mtime, info.uname, info.gname = MTIME, "root", "root"

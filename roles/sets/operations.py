@@ -72,7 +72,7 @@ def archive(sets: list[FileSet]) -> bytes:
     its owner alone.
     """
     buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as tar:
+    with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for s in sets:
             for name, text in sorted(s.files.items()):
                 data = text.encode()

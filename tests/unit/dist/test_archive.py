@@ -141,3 +141,10 @@ def test_an_output_that_was_touched_is_not_taken_for_fresh(tmp_path: Path) -> No
 
 def test_a_digest_knows_where_one_part_ends() -> None:
     assert stamp.digest(["ab", "c"]) != stamp.digest(["a", "bc"])
+
+
+def test_a_library_may_have_a_long_file_name(tmp_path: Path) -> None:
+    name = f"lib/{'a' * 200}.py"
+    write(tmp_path / "a.tar", [Member(name, 0o644, b"")])
+    with tarfile.open(tmp_path / "a.tar") as tar:
+        assert name in tar.getnames()

@@ -116,6 +116,13 @@ def test_an_archive_is_unpacked_whole_and_on_the_disk_or_not_at_all(
     assert (tmp_path / "synced").exists() is whole
 
 
+def test_a_file_may_have_any_name_that_a_file_system_takes(tmp_path: Path) -> None:
+    name = f"{'ü' * 126}.py"  # 255 bytes
+    wanted = FileSet("c", None, "standfast", {name: "x"})
+    subprocess.run(["tar", "-C", tmp_path, "-xf", "-"], input=archive([wanted]), check=True)
+    assert (tmp_path / "c" / wanted.fingerprint / name).read_text() == "x"
+
+
 def test_a_secret_can_be_read_by_its_owner_alone() -> None:
     wanted = FileSet("c", None, "standfast", {"pgpass": "x", "a": "y"}, {}, frozenset({"pgpass"}))
     with tarfile.open(fileobj=io.BytesIO(archive([wanted]))) as tar:
