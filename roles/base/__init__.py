@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from pyinfra import host, logger
 from pyinfra.api import deploy
+from pyinfra.operations import server
 
 import roles
-from cluster.files.layout import SYSCTL
+from cluster.files.difference import properties
 from cluster.releases import RELEASES
 from connect import cluster
-from roles.base.facts import kind
+from roles.base import clock
+from roles.base.facts import Packages, kind
 from roles.base.operations import hosts_file, packages
 from roles.sets.operations import activate, stage
 
@@ -24,7 +26,7 @@ def install() -> None:
     if "monitor" in host.groups:
         names += ["prometheus", "prometheus-alertmanager"]
     if host.name in cluster().managed:
-        names += ["python3", "systemd-timesyncd|chrony|ntpsec|openntpd"]
+        names += ["python3", "|".join(clock.WAITS)]
         names += ["nftables"] if cluster().firewall else []
     packages(name="Install what is missing", names=names)
 
@@ -38,18 +40,22 @@ def configure() -> None:
         return
     base = roles.rendered()["base"]
     stage(name="Stage the base's files", sets=[base])
-    commands = ["systemd-sysusers", *(_kernel() if "node" in host.groups else [])]
-    activate(name="Users, kernel settings, clock", sets=[base], then=" && ".join(commands))
-
-
-def _kernel() -> list[str]:
-    commands = []
-    if kind().sysctl:
-        commands.append(f"sysctl --quiet --load {SYSCTL}")
-    else:
+    node, commands = "node" in host.groups, ["systemd-sysusers"]
+    if node and kind().sysctl:
+        commands.append(load_sysctl(base.files["sysctl.conf"]))
+    elif node:
         logger.warning(
             f"[{host.name}] kernel settings (sysctl) are not settable here: left as they are"
         )
-    if kind().clock:
-        commands.append("systemctl enable --quiet systemd-time-wait-sync")
-    return commands
+    activate(name="Users and kernel settings", sets=[base], then=" && ".join(commands))
+    if node and kind().clock:
+        # At every deploy: the time daemon can change while the base's files do not.
+        due = clock.commands(roles.once(host, Packages), kind().waits)
+        server.shell(name="Wait for the clock at boot", commands=due)
+
+
+def load_sysctl(conf: str) -> str:
+    """Return the command that sets the keys of `conf` as a boot does: a later file of the site's
+    wins. Other keys are left alone.
+    """
+    return " ".join(["/lib/systemd/systemd-sysctl", *(f"--prefix={k}" for k in properties(conf))])

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 
 from pyinfra import host
 from pyinfra.api import FactBase
@@ -13,6 +13,7 @@ from pyinfra.facts.deb import DebPackages
 import roles
 from cluster.files.layout import DATA, KAFKA
 from cluster.releases import RELEASES
+from roles.base.clock import STATES
 
 
 @dataclass(frozen=True)
@@ -20,6 +21,7 @@ class Kind:
     """`release` is the codename of a Debian that Standfast knows. `processor` is `uname -m`.
     `sysctl` and `clock` say whether the kernel's settings and the clock can be set, which a
     container often forbids. `disk` is the size in bytes of the file system for a broker's log.
+    `waits` has the state of each unit that waits for the clock.
     """
 
     release: str
@@ -27,6 +29,7 @@ class Kind:
     sysctl: bool
     clock: bool
     disk: int
+    waits: Mapping[str, str] = field(default_factory=dict)
 
 
 class KindOf(FactBase[Kind]):
@@ -38,7 +41,7 @@ class KindOf(FactBase[Kind]):
             f"for d in {DATA} {KAFKA} /var/lib; do [ -e $d ] && break; done; "
             "df --block-size=1 --output=size $d | tail -n 1; "
             "if [ -w /proc/sys/vm/swappiness ]; then echo sysctl; fi; "
-            "if ! systemd-detect-virt --quiet --container; then echo clock; fi"
+            f"if ! systemd-detect-virt --quiet --container; then echo clock; {STATES}; fi"
         )
 
     def process(self, output: Iterable[str]) -> Kind:
@@ -48,7 +51,8 @@ class KindOf(FactBase[Kind]):
             raise FactProcessError(
                 f"{pretty} is not supported; cluster/releases.py knows {', '.join(RELEASES)}"
             )
-        return Kind(codename, processor, "sysctl" in able, "clock" in able, int(disk))
+        waits = dict(line.split("=", 1) for line in able if "=" in line)
+        return Kind(codename, processor, "sysctl" in able, "clock" in able, int(disk), waits)
 
 
 def kind() -> Kind:
