@@ -193,6 +193,8 @@ class _Renderer:
             "sysusers.conf": layout.USERS,
             "sysctl.conf": layout.SYSCTL,
             "time-wait.conf": f"{layout.UNITS}/systemd-time-wait-sync.service.d/standfast.conf",
+            "chrony-wait.conf": f"{layout.UNITS}/chrony-wait.service.d/standfast.conf",
+            "ntpsec-wait.conf": f"{layout.UNITS}/ntpsec-wait.service.d/standfast.conf",
             "profile.sh": layout.PROFILE,
             "needrestart.conf": "/etc/needrestart/conf.d/standfast.conf",
             "apt.conf": "/etc/apt/apt.conf.d/99standfast",

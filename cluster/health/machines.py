@@ -50,6 +50,8 @@ def kernel(sysctl_conf: str, seen: MachineSeen) -> list[Finding]:
     found = []
     for name, value in properties(sysctl_conf).items():
         here = seen.sysctl.get(name)
+        if here and name == "vm.max_map_count" and int(here.value or 0) > int(value):
+            continue  # a minimum: the site may want more
         if here is None or here.value != value:
             closed = bool(seen.container) and here is not None and not here.writable
             where = (
