@@ -11,9 +11,12 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.operations import server
 
 import roles
+from cluster.files.render import FileSet
 from cluster.model import Monitor
+from cluster.roll.commands import link
+from connect import cluster
 from roles.sets.facts import read
-from roles.sets.operations import activate
+from roles.sets.operations import RELOAD, activate
 
 SECONDS = 120
 MAIN = "systemctl show --value -p MainPID"
@@ -37,10 +40,39 @@ def start() -> None:
     server.shell(name="The cluster comes first", commands=[])
     if "monitor" not in host.groups:
         return
-    sets, waits = roles.rendered(), {}
+    sets, waits, seen = roles.rendered(), {}, read(host)
+    good = {name: seen and seen.set_of(name).good for name in Monitor.ports}
+    routes = sets["alertmanager"]
+    if cluster().monitors[host.name].alertmanager and good["alertmanager"] != routes.fingerprint:
+        check = check_routes(host.name, f"{routes.path}/alertmanager.yml", routes.user)
+        server.shell(name="Check the site's Alertmanager configuration", commands=[check])
     for name, port in Monitor.ports.items():
         holds = f"ss -Hltnp sport :{port} | grep -q pid=$({MAIN} {sets[name].unit}),"
         late = f"{name} did not listen within {SECONDS} s: journalctl -u {sets[name].unit}"
         waits[name] = roles.until(holds, SECONDS, late)
+        if before := good[name]:
+            waits[name] = or_roll_back(waits[name], sets[name], before)
     services = [one for one in sets.values() if one.unit]
     activate(name="Start the monitor's services", sets=services, waits=waits, rolled=False)
+
+
+def check_routes(monitor: str, path: str, user: str) -> str:
+    """Return the command that fails unless Alertmanager, run as `user`, accepts the file at `path`.
+
+    amtool quotes what it rejects, which may be a pager's key. So only line numbers are shown.
+    """
+    amtool = f"amtool check-config {path}"
+    where = """$(echo "$said" | grep -Eo 'line [0-9]+:' | head -n 1)"""
+    refusal = (
+        f"standfast: monitors.{monitor}.alertmanager: {where} Alertmanager rejects this file, and"
+        f" keeps the one it has. Fix it and deploy again. For the reason, run on {monitor}:"
+        f" sudo {amtool}"
+    )
+    return f'said=$(runuser -u {user} -- {amtool} 2>&1) || {{ echo "{refusal}" >&2; exit 1; }}'
+
+
+def or_roll_back(wait: str, of: FileSet, good: str) -> str:
+    """Wrap `wait`: if it fails, restart the service on its `good` set, and still fail."""
+    back = f"{link(of.service, good, 'current')} && {RELOAD} && systemctl restart {of.unit}"
+    said = f"echo 'standfast: {of.unit} was rolled back' >&2"
+    return f"( {wait} ) || {{ {back} && {said}; exit 1; }}"

@@ -1,0 +1,142 @@
+"""What a deploy skips in the lab's containers, against the real packages of each Debian release."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from cluster.files.difference import properties
+from cluster.files.render import file_sets
+from cluster.health.machines import kernel
+from cluster.observed.seen import Sysctl
+from cluster.releases import RELEASES
+from connect import ROOT
+from roles.base import clock, load_sysctl
+from roles.base.facts import Kind, KindOf
+from roles.monitor import check_routes
+from tests.unit.cluster.files.test_entrances import WALL
+from tests.unit.roles.test_monitor import shell
+from tests.unit.verify_base import ARTIFACTS, lab, machine
+
+WALLED = replace(lab(), firewall=WALL)
+FILES = {one.service: one for one in file_sets(WALLED, WALLED.hosts["kafka1"], ARTIFACTS)}
+SYSCTL = FILES["base"].files["sysctl.conf"]
+PACKAGES = ("systemd", "nftables", "prometheus-alertmanager", *clock.WAITS)
+# Each first download takes ten seconds, so `make test` takes the release that the lab does not.
+DEBIANS = [pytest.param(next(iter(RELEASES)), marks=pytest.mark.drill), *list(RELEASES)[1:]]
+
+
+def run(*words: object, cwd: Path | None = None) -> str:
+    done = subprocess.run([*map(str, words)], cwd=cwd, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.fixture(scope="module", params=DEBIANS)
+def debian(request: pytest.FixtureRequest) -> Path:
+    """A folder with each of PACKAGES unpacked under its name. It is kept in build/."""
+    folder = ROOT / "build/cache/debian" / request.param
+    if not (folder / ".whole").exists():
+        folder.mkdir(parents=True, exist_ok=True)
+        fetch = "apt-get --option=APT::Sandbox::User=root download " + " ".join(PACKAGES)
+        # mmdebstrap knows the release's mirror and keys, and installs nothing here.
+        hook = f'cd {folder} && APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" {fetch}'
+        only = ("--variant=extract", "--include=base-files", f"--extract-hook={hook}")
+        run("mmdebstrap", "--quiet", *only, request.param, "/dev/null")
+        for package in folder.glob("*.deb"):
+            run("dpkg-deb", "--extract", package, folder / package.name.partition("_")[0])
+        (folder / ".whole").touch()
+    return folder
+
+
+def install(debian: Path, root: Path, *packages: str) -> Path:
+    """Copy the packages' units into `root`; return their folder."""
+    units = root / "usr/lib/systemd/system"
+    units.mkdir(parents=True, exist_ok=True)
+    for package in packages:
+        (theirs,) = (debian / package).glob("**/lib/systemd/system")
+        run("cp", "-a", f"{theirs}/.", units)
+    return units
+
+
+def on(root: Path, command: str) -> str:
+    """Run a deploy's command as if `root` were a machine's, and no container's."""
+    tools = {"systemctl": f'exec /bin/systemctl --root={root} "$@"', "systemd-detect-virt": "false"}
+    done = shell(command, root, **tools)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def kind(root: Path) -> Kind:
+    _release, *rest = on(root, KindOf().command()).splitlines()
+    return KindOf().process(["bookworm", *rest])
+
+
+@pytest.mark.parametrize("daemon", clock.WAITS)
+def test_a_boot_waits_for_the_installed_daemon_alone_and_not_for_ever(
+    debian: Path, tmp_path: Path, daemon: str
+) -> None:
+    units = install(debian, tmp_path, "systemd", daemon)
+    if daemon != "systemd-timesyncd" and (units / "systemd-time-wait-sync.service").exists():
+        on(tmp_path, "systemctl enable systemd-time-wait-sync")  # as earlier releases left it
+    assert kind(tmp_path).clock
+    on(tmp_path, " && ".join(clock.commands([daemon], kind(tmp_path).waits)))
+    enabled = [link.name for link in tmp_path.glob("etc/systemd/system/*.wants/*")]
+    assert enabled == ([] if daemon == "openntpd" else [clock.WAITS[daemon]])
+    assert clock.commands([daemon], kind(tmp_path).waits) == []
+    for unit in enabled:
+        assert re.search(r"^(Before|WantedBy)=time-sync.target", (units / unit).read_text(), re.M)
+        (name,) = (name for name, at in FILES["base"].links.items() if f"/{unit}.d/" in at)
+        assert "\nTimeoutStartSec=60" in FILES["base"].files[name]
+
+
+@pytest.mark.parametrize("site", ["", "2000000"])
+def test_kernel_settings_are_loaded_and_lower_nothing(tmp_path: Path, site: str) -> None:
+    """By the real systemd-sysctl, with files mounted over the kernel's own."""
+    for folder in ("vm", "conf"):
+        (tmp_path / folder).mkdir()
+    for name in ("swappiness", "max_map_count"):
+        (tmp_path / "vm" / name).touch()
+    (tmp_path / "conf/60-standfast.conf").write_text(SYSCTL)
+    (tmp_path / "conf/90-site.conf").write_text(site and f"vm.max_map_count = {site}")
+    mounts = (
+        f"mount --bind {tmp_path}/vm /proc/sys/vm && mount --bind {tmp_path}/conf /etc/sysctl.d"
+    )
+    run("unshare", "--map-root-user", "--mount", "sh", "-c", f"{mounts} && {load_sysctl(SYSCTL)}")
+    now = {k: (tmp_path / k.replace(".", "/")).read_text().strip() for k in properties(SYSCTL)}
+    assert now == {"vm.swappiness": "1", "vm.max_map_count": site or "1048576"}  # Debian 13's own
+    assert kernel(SYSCTL, machine(sysctl={k: Sysctl(v, True) for k, v in now.items()})) == []
+
+
+def test_stopping_debians_nftables_leaves_our_table(debian: Path, tmp_path: Path) -> None:
+    rules = tmp_path / "firewall.nft"
+    rules.write_text(FILES["firewall"].files["firewall.nft"])
+    unit = (install(debian, tmp_path, "nftables") / "nftables.service").read_text()
+    unit += FILES["firewall"].files["nftables.conf"]
+    stop = " && ".join(re.findall(r"^ExecStop(?:Post)?=-?(.+)", unit, re.M))
+    stop = stop.replace("/etc/standfast/firewall/current", str(tmp_path))
+    script = f"/usr/sbin/nft -f {rules} && {stop} && /usr/sbin/nft list tables"
+    assert "inet standfast" in run("unshare", "--map-root-user", "--net", "sh", "-c", script)
+
+
+@pytest.mark.parametrize(
+    ("routes", "code"),
+    [
+        ("receivers: [{name: a}]", 0),
+        ("receivers: [not: yaml", 1),
+        ("receivers: [{name: a, webhook_configs: [{url: 'https://o:PLANTED@a b/'}]}]", 1),
+    ],
+)
+def test_amtool_judges_the_sites_routes(
+    debian: Path, tmp_path: Path, routes: str, code: int
+) -> None:
+    (tmp_path / "a.yml").write_text(f"route: {{receiver: a}}\n{routes}\n")
+    amtool = f'exec {debian}/prometheus-alertmanager/usr/bin/amtool "$@"'
+    check = check_routes("m1", str(tmp_path / "a.yml"), "monitor")
+    done = shell(check, tmp_path, runuser='shift 3; exec "$@"', amtool=amtool)
+    assert done.returncode == code
+    assert "PLANTED" not in done.stdout + done.stderr
