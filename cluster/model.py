@@ -279,11 +279,12 @@ class Application:
 @dataclass(frozen=True)
 class Alert:
     """Who is told of an alarm: a program (with arguments) on each machine, or a webhook. If neither
-    is set, nobody is told.
+    is set, nobody is told. `proxy` is an HTTP proxy for either.
     """
 
     command: fields.Words = ()
     webhook: fields.Url = ""
+    proxy: fields.Url = ""
 
 
 @dataclass(frozen=True)

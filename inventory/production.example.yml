@@ -179,7 +179,8 @@ applications:
 # and `fab status` alone.
 alert:
   command: [/usr/local/bin/page-somebody, --urgent]
-  # webhook: https://hooks.example.com/services/T000/B000/secret
+  # webhook: https://hooks.example.com/services/T000/B000/secret     # or https://USER:PASSWORD@…
+  # proxy: http://proxy.example.com:3128      # for the webhook, or as the command's http_proxy and https_proxy
 
 # Every connection is TLS, and a certificate says who is who; what no entry of this inventory allows is
 # denied (docs/security.md). `authority` is a folder on this controller, made at the first deploy: keep it

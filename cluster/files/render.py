@@ -284,7 +284,8 @@ class _Renderer:
         user = "standfast-alert"
         found = self.set_of("alert", user, "alert.toml", "standfast-alert.service", machine=machine)
         # A webhook's address may be its only credential.
-        secrets = frozenset({"alert.toml"} if self.cluster.alert.webhook else ())
+        to = self.cluster.alert
+        secrets = frozenset({"alert.toml"} if to.webhook or to.proxy else ())
         return replace(found, secrets=secrets)
 
     def metrics(self, machine: Host | Witness) -> FileSet:

@@ -45,6 +45,10 @@ def check(d: Draft) -> None:
 def _alert(d: Draft) -> None:
     if d.alert is None:
         return
+    if d.alert.proxy.lower().startswith("https:"):
+        d.problem(
+            "alert.proxy", "must begin with http://; an https webhook is tunnelled through it"
+        )
     if bool(d.alert.command) == bool(d.alert.webhook):
         count = "both" if d.alert.command else "neither"
         d.problem("alert", f"must have one of command and webhook, has {count}")

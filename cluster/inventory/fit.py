@@ -97,6 +97,8 @@ def _problem(error: ErrorDetails, path: str, model: type[BaseModel]) -> Problem:
         "value_error": str(limits.get("error", "")),
     }
     must, found = words.get(kind, error["msg"]), shown(value) if value != [] else "empty"
+    if path in ("alert.webhook", "alert.proxy"):
+        return Problem(path, f"{must}; percent-encode a password (the value is not shown)")
     if kind == "int_type" and isinstance(value, str) and value.isdigit():
         found = f"the text {found}"
     elif kind == "string_type" and isinstance(value, int | float) and not isinstance(value, bool):
