@@ -145,6 +145,11 @@ probe:
   after: at once
   by: probe
   do: "`journalctl -u standfast-probe`"
+undelivered-HOST:
+  means: a machine cannot deliver its alarms to the inventory's `alert:`; a monitor sends this one in its place
+  after: the third failed attempt, 15 s
+  by: alert service
+  do: "`fab status` shows its alarms; `fab test-alarm` says why they fail, and ends this one once they arrive"
 other:
   means: a server, a script of yours or a person wrote a line at priority crit, with a cause that is none of these
   after: at once

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 from collections.abc import Iterable
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
-from cluster.model import Cluster, Script
+from cluster.model import Alert, Cluster, Script
 from connect import authority
 
 GONE = "[removed]"
@@ -34,7 +35,7 @@ COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the 
 def known(cluster: Cluster) -> set[str]:
     """The inventory's secrets. Raises OSError where one cannot be read."""
     found = {login[-1] for sink in cluster.sinks.values() for login in sink.logins()}
-    found |= {*cluster.passwords().values(), cluster.alert.webhook}
+    found |= {*cluster.passwords().values(), *of_alert(cluster.alert)}
     if cluster.security:
         found.add(authority.passphrase(cluster.security))
     commands = [cluster.alert.command, *(node.fence for node in cluster.nodes.values())]
@@ -44,6 +45,16 @@ def known(cluster: Cluster) -> set[str]:
     words += [hook.path.rpartition("/")[2], *hook.query.split("&")]
     values = {word.partition("=")[2] or word for word in words} - {*cluster.machines}
     return found - {""} | {v for v in values if len(v) >= SHORTEST and not v.endswith(".py")}
+
+
+def of_alert(alert: Alert) -> set[str]:
+    """The webhook's and the proxy's addresses, and their logins in each form that is sent."""
+    found = {alert.webhook, alert.proxy}
+    for url in map(urlsplit, (alert.webhook, alert.proxy)):
+        if secret := url.password or url.username:  # a token may stand alone
+            login = unquote(f"{url.username}:{url.password or ''}")
+            found |= {secret, unquote(secret), base64.b64encode(login.encode()).decode()}
+    return found - {""}
 
 
 def redacted(text: str, secrets: Iterable[str]) -> str:

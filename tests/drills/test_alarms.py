@@ -204,6 +204,17 @@ def test_all_servers_run_and_much_else_is_wrong(drill: Drill) -> None:
     drill.ended("sink-away-archive", "late-archive", "disk", "stuck-trades", "certificate")
 
 
+def test_the_monitor_tells_of_a_machine_that_cannot_deliver_its_alarms(drill: Drill) -> None:
+    drill.brings("undelivered-witness2")
+    mend = f"rmdir {TOLD}; mv {TOLD}.kept {TOLD}; true"
+    drill.do("witness2", f"mv {TOLD} {TOLD}.kept; mkdir {TOLD}", mend)
+    drill.do("witness2", "logger -p crit -t standfast alarm unheard: by hand")
+    drill.heard("undelivered-witness2")
+    drill.do("witness2", f"{mend}; logger -p crit -t standfast over unheard: by hand")
+    assert fab(drill.cluster.path, "test-alarm").code == 0
+    drill.ended("undelivered-witness2")
+
+
 def _machines(drill: Drill) -> None:
     causes = ("certificate", "not-rolled", "probe", "other", "restarts-consumer-large-trades")
     drill.brings(*causes, "stranger-collector")

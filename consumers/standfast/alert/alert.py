@@ -13,6 +13,7 @@ JSON on its standard input. An exit code other than 0 is a failure.
 from __future__ import annotations
 
 import json
+import os
 import sys
 import time
 from dataclasses import dataclass, replace
@@ -21,12 +22,12 @@ from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
 from standfast.alert import decide
-from standfast.alert.decide import Book, Message, line_of
+from standfast.alert.decide import Book, Line, Message, line_of
 from standfast.alert.journal import FOLLOW, Journal
 from standfast.alert.send import Attempt, Receiver, post
 from standfast.errors import UserError
 from standfast.metrics.text import publish, sample
-from standfast.supervision import HOUR, Sparing, Stop, Watchdog, say
+from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, over, say
 
 if TYPE_CHECKING:
     import argparse
@@ -34,17 +35,21 @@ if TYPE_CHECKING:
 TURN = 0.5  # seconds between two looks at what is due, while nothing happens
 SOON = 0.1  # and while something is under way
 AGAIN = 2.0  # seconds until a journalctl that ended is started again
+UNDELIVERED = 3  # failed attempts at one message until that is an alarm itself
 
 
 @dataclass(frozen=True)
 class Config:
-    """alert.toml. Without `command` and `webhook`, alarms are noted and nobody is told."""
+    """alert.toml. Without `command` and `webhook`, alarms are noted and nobody is told.
+    `proxy` is an HTTP proxy for both.
+    """
 
     cluster: str
     host: str
     state: Path
     command: tuple[str, ...] = ()
     webhook: str = ""
+    proxy: str = ""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -57,6 +62,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Follow the journal until SIGTERM, or with --post send one message. Returns 0."""
     config = textfile.read(args.config, Config)
+    if config.proxy:  # urllib reads these, and so do curl and most other commands
+        os.environ.update(http_proxy=config.proxy, https_proxy=config.proxy)
     if args.post:
         post(config.webhook, sys.stdin.buffer.read())
         return 0
@@ -129,6 +136,9 @@ class Alert:
 
     def _settle(self, wait: float = 0.0) -> None:
         """Note what became of the attempt at hand."""
+        waiting = {cause for cause, known in self.book.causes.items() if known.waits()}
+        for cause in self._tries.keys() - waiting:  # it ended undelivered, and is not tried again
+            del self._tries[cause], self._not_before[cause]
         if self._attempt is None or (error := self._attempt.ended(wait)) is None:
             return
         message, self._attempt = self._attempt.message, None
@@ -140,6 +150,8 @@ class Alert:
         self._saying.over(message.cause)
         now = time.time()
         self.book = self.book.done(message, now)
+        if not self._tries:
+            self._undelivered("alarms are delivered again", ended=True)
         self._save()
         say(f"alert: {message.cause} was handed on, {now - message.at:.1f} s after its line")
 
@@ -165,6 +177,23 @@ class Alert:
         if self._saying.now(message.cause, error):
             what = f"alert: {message.cause} could not be handed on: {error}"
             say(f"{what}; tried again in {wait:.0f} s, and on", 3)
+        if tries >= UNDELIVERED:
+            self._undelivered(f"{message.cause} was not delivered: journalctl -u standfast-alert")
+
+    def _undelivered(self, sentence: str, ended: bool = False) -> None:
+        """Raise or end this service's own alarm. It is noted and never sent from here: `fab status`
+        shows it, and a monitor sends it.
+        """
+        cause, now = f"undelivered-{self._to.host}", time.time()
+        stands = cause in self.book.causes and self.book.causes[cause].stands(now)
+        if ended and not stands:
+            return
+        if ended or not stands:
+            (over if ended else alarm)(cause, sentence)
+        line = Line(cause, sentence, now, decide.OWN, ended)
+        noted = self.book.take(line, self.book.cursor, receiver=False)
+        self.book = replace(self.book, causes=noted.causes)
+        self._save()
 
     def _publish(self) -> None:
         found = [sample("alarms_untold", len(self._tries))]

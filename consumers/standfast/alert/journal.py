@@ -13,11 +13,13 @@ from standfast.alert.decide import Book
 from standfast.alert.send import scratch
 from standfast.supervision import say
 
+# Without --merge, --follow reads the current boot alone.
 FOLLOW = (
-    "journalctl", "--follow", "--no-tail", "--all", "--quiet", "--output=json",
+    "journalctl", "--follow", "--merge", "--no-tail", "--all", "--quiet", "--output=json",
     "PRIORITY=0", "PRIORITY=1", "PRIORITY=2",
 )  # fmt: skip
 BOOT = Path("/proc/sys/kernel/random/boot_id")
+MACHINE = Path("/etc/machine-id")
 BLOCK = 1 << 16
 LONGEST = 1 << 22  # bytes: longer than any line of the journal
 
@@ -36,13 +38,19 @@ def start(book: Book) -> str:
     return f"--cursor={';'.join(parts)}"
 
 
+def this_machine() -> list[str]:
+    """Return the match that leaves out other machines' journals, which --merge reads too."""
+    known = MACHINE.read_text().strip() if MACHINE.exists() else ""
+    return [f"_MACHINE_ID={known}"] if known else []
+
+
 class Journal:
     """One journalctl process. `ended` is true once its output has ended."""
 
     def __init__(self, follow: tuple[str, ...], book: Book) -> None:
         self._error = scratch()
         self._process = subprocess.Popen(
-            [*follow, start(book)],
+            [*follow, *this_machine(), start(book)],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=self._error,

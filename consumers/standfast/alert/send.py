@@ -106,21 +106,35 @@ def content(to: Receiver, message: Message) -> dict[str, Any]:
 
 
 def post(url: str, body: bytes) -> None:
-    """POST `body` as JSON. Raises Failure where the answer is no success; a redirect is none."""
+    """POST `body` as JSON. A user and password in `url` are sent as HTTP Basic authentication.
+
+    Raises Failure where the answer is no success; a redirect is none. Its text is logged, so it
+    quotes neither the address nor the answer, which may repeat the address.
+    """
+    import base64
+    import http.client
     import urllib.error
+    import urllib.parse
     import urllib.request
 
     class NoRedirect(urllib.request.HTTPRedirectHandler):
         def redirect_request(self, *_: Any) -> None:
             return None  # a POST that is sent elsewhere arrives as a GET, without its body
 
-    request = urllib.request.Request(
-        url, body, {"Content-Type": "application/json", "User-Agent": "standfast"}
-    )
+    headers = {"Content-Type": "application/json", "User-Agent": "standfast"}
     try:
+        parts = urllib.parse.urlsplit(url)
+        if parts.username is not None:
+            login = urllib.parse.unquote_to_bytes(f"{parts.username}:{parts.password or ''}")
+            headers["Authorization"] = f"Basic {base64.b64encode(login).decode()}"
+        bare = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+        request = urllib.request.Request(bare, body, headers)
         with urllib.request.build_opener(NoRedirect).open(request, timeout=ANSWER - 1):
             return
     except urllib.error.HTTPError as error:
-        raise Failure("webhook", f"answered {error.code} {error.reason}") from error
-    except (OSError, ValueError) as error:
-        raise Failure("webhook", str(getattr(error, "reason", error))) from error
+        why = f"answered {error.code} {http.client.responses.get(error.code, '')}"
+    except OSError as error:
+        why = str(getattr(error, "reason", error))
+    except (ValueError, http.client.HTTPException) as error:
+        why = f"its address or its answer is not valid HTTP ({type(error).__name__})"
+    raise Failure("webhook", why)
