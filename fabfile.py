@@ -123,6 +123,15 @@ def support(_: Connection, since: str = "1d", into: str = "") -> None:
         sys.exit(support.main(since, into))
 
 
+@task(name="test-alarm")
+def test_alarm(_: Connection) -> None:
+    """Send a test alarm from every machine, and show whether each was delivered."""
+    from tasks.monitoring import send_test
+
+    with interruptible("test-alarm"):
+        sys.exit(send_test.main())
+
+
 @task(name="scrape-config", help={"rules": "print the file of alert rules instead"})
 def scrape_config(_: Connection, rules: bool = False) -> None:
     """Print what a Prometheus of your own needs for this cluster."""
