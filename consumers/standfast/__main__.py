@@ -89,7 +89,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         return int(module.run(parser.parse_args(arguments[1:])))
     except StandfastError as error:
-        print(f"standfast: {error}", file=sys.stderr)
+        from standfast.supervision import one_line
+
+        print(f"standfast: {one_line(error)}", file=sys.stderr)
         return error.exit_code
     except KeyboardInterrupt:
         print(f"standfast: {name}: interrupted", file=sys.stderr)

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from standfast import deadlines, textfile
 from standfast.errors import Failure, UserError
+from standfast.supervision import one_line
 
 if TYPE_CHECKING:
     import socket
@@ -316,6 +317,7 @@ class _Sparse(logging.Filter):
         if now - self._last.get(kind, -30.0) < 30.0:
             return False
         self._last[kind] = now
+        record.msg, record.args = one_line(record.getMessage()), ()
         return True
 
 
