@@ -254,8 +254,7 @@ def _diverged(
 def following(cluster: Cluster, members: Sequence[int]) -> str:
     """Return the operator's next step after a rejoin, or after a last stand began."""
     host = next_to_rejoin(cluster, members)
-    back = f"when {host} is mended, switch it on, and: fab rejoin {host}"
-    return f"{back}; if it is destroyed: fab status" if host else "fab status"
+    return f"when {host} is mended, switch it on, and: fab rejoin {host}" if host else "fab status"
 
 
 def next_to_rejoin(cluster: Cluster, members: Sequence[int]) -> str:

@@ -47,7 +47,8 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     do = f"switch {listed(gone)} on, or mend the network; {DESTROYED}"
     holders = losses.holders(cluster, seen)
     minority = holders and 2 * len(holders) <= len(cluster.voters)
-    if minority and not (explain.led or narrowed(seen.machines.values())):
+    writes = any(losses.has_log(seen, name) for name in cluster.hosts)
+    if minority and writes and not (explain.led or narrowed(seen.machines.values())):
         off = f"switch {listed(explain.new)} off, and " if explain.new else ""
         do += f"; where that cannot be done soon: {off}fab last-stand {holders[0]}"
     return [Cause(f"{what}: off, cut off or hung", do)]

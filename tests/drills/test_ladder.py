@@ -58,7 +58,7 @@ def ground(
         word, headline = STATES[entry.rung]
         found, seconds = until(cluster, word)
         assert headline in found["headline"]
-        assert found["next"] == f"switch {' and '.join(sorted(dead))} on, or mend the network"
+        assert found["next"].startswith(f"switch {' and '.join(sorted(dead))} on, or mend the")
         figure(f"fab status, machines dead: {len(dead)}", seconds, DEAD)
         if word == "last stand":
             for task in (["plan"], ["roll", "--yes"]):

@@ -196,7 +196,7 @@ roles/before.py:
       text: 'if found:'
       becomes: 'if False:'
     - why: Nothing is deployed in a last stand.
-      text: '*last_stand.refusals(cluster(), _snapshot(machines)),'
+      text: '*(last_stand.refusals(cluster(), _snapshot(machines)) if whole else []),'
       becomes: ''
 
 cluster/plan/refused.py:

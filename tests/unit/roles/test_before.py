@@ -9,6 +9,7 @@ from pyinfra.api.exceptions import DeployError
 
 from cluster.observed.seen import MachineSeen
 from roles import before
+from tasks.deploy import PART, Part
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 
@@ -44,6 +45,12 @@ def test_nothing_is_deployed_in_a_last_stand(
     with pytest.raises(DeployError, match="refused, and no host was changed") as refused:
         refuse(monkeypatch, name)
     assert says in str(refused.value)
+
+
+@pytest.mark.parametrize("name", ["last-stand", "narrowed"])
+def test_a_replacements_deploy_runs_in_a_last_stand(name, monkeypatch):
+    monkeypatch.setenv(PART, Part.SERVICES)
+    refuse(monkeypatch, name)
 
 
 def test_nothing_is_deployed_over_what_others_run(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -61,14 +61,6 @@ def test_no_ensemble_begins_empty_beside_kafkas_data() -> None:
     assert not may_bootstrap({"a": replace(FULL, has_kafka=True), "b": FULL, "c": lost})
 
 
-def test_what_was_put_aside_is_where_a_majoritys_data_may_still_be() -> None:
-    aside = replace(EMPTY, copy="/var/lib/zookeeper/damaged/1/data/version-2")
-    with pytest.raises(
-        ValueError, match=f"Restore .* from the same source .b:{aside.copy}, a disk"
-    ):
-        may_bootstrap({"a": EMPTY, "b": aside, "c": FULL})
-
-
 def test_a_voters_machine_says_what_lies_on_it(tmp_path: Path) -> None:
     """By the very commands, in a folder in place of /var/lib."""
 
@@ -81,16 +73,14 @@ def test_a_voters_machine_says_what_lies_on_it(tmp_path: Path) -> None:
     home = tmp_path / "zookeeper"
     for name in ("damaged/1/data/version-2", "before-rejoin-2/data/version-2", "data/version-2"):
         (home / name).mkdir(parents=True)
-    for age, name in enumerate(("before-rejoin-2", "damaged/1")):
+    for name in ("before-rejoin-2", "damaged/1"):
         (home / name / "data/version-2/snapshot.5").touch()
-        os.utime(home / name / "data/version-2/snapshot.5", (9 - age, 9 - age))
     (tmp_path / "kafka/data").mkdir(parents=True)
     (tmp_path / "kafka/data/meta.properties").touch()
-    copy = str(home / "before-rejoin-2/data/version-2")
-    assert state() == VoterState(has_kafka=True, copy=copy)
+    assert state() == VoterState(has_kafka=True)
     (home / "data/version-2/snapshot.7").touch()
     (home / "data/myid").write_text("3\n")
-    assert state() == VoterState(number=3, has_data=True, has_kafka=True, copy=copy)
+    assert state() == VoterState(number=3, has_data=True, has_kafka=True)
 
 
 @pytest.mark.parametrize("whole", [True, False])

@@ -30,7 +30,7 @@ def mistake(line: str) -> str | None:
         ("refill --rate=nan", "--rate must be a number, 0 or more, is nan"),
         ("staus", "staus: no such task or option; did you mean status?"),
         ("plan --jsn", "--jsn: no such task or option; did you mean --json?"),
-        ("last-stand", "fab last-stand needs a host: a host that is left"),
+        ("last-stand", "fab last-stand needs a host: a host or a witness that is left"),
         ("patch", "fab patch needs a host: a host or a witness, or all"),
         ("roll --wait", "--wait needs a value"),
     ],

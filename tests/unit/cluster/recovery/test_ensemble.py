@@ -131,7 +131,7 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "the host is damaged": (
         "kafka2", world(kafka2=DAMAGED, witness1=there()),
-        ("ZooKeeper's data on kafka2 cannot be used: log.1: fails", "switch another machine on"),
+        ("ZooKeeper's data on kafka2 cannot be used: log.1: fails", "fab last-stand witness1"),
     ),
     "every voter is empty": (
         "kafka2", dict.fromkeys(("kafka1", "kafka2", "kafka3", "witness1", "witness2"), EMPTY),
@@ -139,7 +139,7 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "the host is empty": (
         "kafka2", world(kafka2=EMPTY, witness1=there()),
-        ("data on kafka2 cannot be used: it holds no data", "switch another machine on"),
+        ("data on kafka2 cannot be used: it holds no data", "fab last-stand witness1"),
     ),
     "a silent one answers at a port": (
         "kafka2", world(kafka2=there(), kafka3=LIVES),

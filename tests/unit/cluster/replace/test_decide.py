@@ -11,59 +11,74 @@ from cluster.files.render import FileSet
 from cluster.model import Cluster
 from cluster.observed.seen import SetSeen, Snapshot
 from cluster.observed.snapshot import snapshot
-from cluster.replace.decide import (
-    Size,
-    behind,
-    lives,
-    provisioned,
-    refusal,
-    shut_out,
-    smaller,
-    unknown,
-)
+from cluster.recovery.ensemble import Refused
+from cluster.replace.decide import Size, lives, provisioned, shut_out, smaller, unknown, unsettled
+from cluster.replace.route import Route, route
 from tests.unit.snapshots_base import LAB, answers, seen
 from tests.unit.verify_base import machine, set_seen, sets
 
 DEAD = "machine-dead"  # kafka2 is
 
 
-def isr(name: str, *brokers: int, begun: bool = False) -> str:
+def isr(name: str, *brokers: int, replicas=None, discard=False, cluster=LAB) -> str:
     """What is said of a replacement of kafka2 where trades/0 has this in-sync set."""
     found = answers(name)
     partition: list[Any] = found["topics"]["topics"]["trades"]["partitions"][0]
     partition[0], partition[2] = next((n for n in brokers if n != 2), -1), list(brokers)
-    return said(LAB, "kafka2", snapshot(found), begun)
+    partition[1] = replicas or partition[1]
+    return said(cluster, "kafka2", snapshot(found), discard)
 
 
-def said(cluster: Cluster, name: str, at: Snapshot, begun: bool = False) -> str:
-    refused = refusal(cluster, name, at, begun)
-    return f"{refused.why}; next: {refused.next}" if refused else ""
+def said(cluster: Cluster, names: str, at: Snapshot, discard: bool = False) -> str:
+    how = route(cluster, names.split(","), at, discard)
+    return f"{how.why}; next: {how.next}" if isinstance(how, Refused) else ""
+
+
+def without(*names: str) -> Cluster:
+    return replace(LAB, without=frozenset(names))
 
 
 def test_a_machine_may_be_replaced_while_all_others_are_whole() -> None:
     assert said(LAB, "kafka2", seen(DEAD)) == ""
-    assert lives(LAB, "kafka2", seen(DEAD)) == ""
+    assert lives(LAB, ["kafka2"], seen(DEAD)) == ""
 
 
 @pytest.mark.parametrize(
     ("state", "name", "words"),
     [
-        (DEAD, "kafka1", "another machine is ill: kafka2"),
-        (DEAD, "witness1", "another machine is ill: kafka2"),
+        (
+            DEAD,
+            "kafka1",
+            "switch kafka2 on; if that takes days: fab replace kafka1 --without=kafka2",
+        ),
+        (DEAD, "witness1", "kafka2 cannot be asked"),
         ("broker-missing", "kafka1", "another machine is ill: broker 2"),
-        ("two-machines-dead", "kafka2", "another machine is ill: kafka3"),
-        ("last-stand", "kafka2", "last stand"),
-        ("narrowed", "kafka2", "last stand"),
-        ("zookeeper-no-quorum", "kafka2", "another machine is ill"),
-        ("unreadable", "kafka2", "another machine is ill"),
-        ("all-down", "kafka2", "another machine is ill"),
+        ("last-stand", "kafka2", "--without=kafka3"),
+        ("zookeeper-no-quorum", "kafka2", "ZooKeeper has no leader, though"),
+        ("all-down", "kafka2", "kafka1 cannot be asked"),
     ],
 )
 def test_what_comes_first_is_said(state: str, name: str, words: str) -> None:
-    for begun in (False, True):
-        answer = said(LAB, name, seen(state), begun)
-        assert words in answer
-        assert f"then fab replace {name}" in answer
+    assert words in said(LAB, name, seen(state))
+
+
+def test_machines_are_replaced_during_a_last_stand() -> None:
+    stand = seen("last-stand")
+    assert route(LAB, ["kafka2", "kafka3"], stand) is Route.JOIN
+    assert route(without("kafka3"), ["kafka2"], stand) is Route.JOIN
+
+
+def test_no_ensemble_is_narrowed_while_a_voter_that_is_off_may_hold_newer_data() -> None:
+    dead, left = ["kafka1", "kafka2", "witness1", "witness2"], seen("one-left")
+    assert route(LAB, dead, left) is Route.NARROW
+    assert "kafka1 may hold the newest" in said(without("kafka1"), ",".join(dead[1:]), left)
+
+
+def test_a_cluster_begins_empty_only_on_the_operators_word_and_with_every_disk_gone() -> None:
+    hosts, down = ",".join(LAB.hosts), seen("all-down")
+    assert said(LAB, hosts, down).endswith(f"next: fab replace {hosts} --discard")
+    assert route(LAB, list(LAB.hosts), down, discard=True) is Route.ANEW
+    assert "switch kafka3 on" in said(without("kafka3"), "kafka1,kafka2", down, discard=True)
 
 
 def test_where_the_others_have_firewalls_they_learn_a_new_address_first() -> None:
@@ -75,30 +90,42 @@ def test_where_the_others_have_firewalls_they_learn_a_new_address_first() -> Non
 
 
 def test_no_empty_broker_takes_the_place_of_the_last_copy_in_sync() -> None:
-    refused = isr(DEAD, 2)
-    assert "held the last copy in sync of trades 0" in refused
-    assert "fab rescue --gone kafka2" in refused
+    refused = isr(DEAD, 2, discard=True)
+    assert "only destroyed disks were in sync for trades 0" in refused
+    assert "fab rescue --elect=all --gone=kafka2" in refused
     # While another of the set lives that one leads, and the dead one is taken out.
-    assert "last copy" not in isr(DEAD, 2, 3)
+    assert "destroyed" not in isr(DEAD, 2, 3)
+
+
+def test_a_partition_without_any_replica_begins_empty_only_on_the_operators_word() -> None:
+    assert isr(DEAD, 2, replicas=[2]).endswith("next: fab replace kafka2 --discard")
+    assert isr(DEAD, 2, replicas=[2], discard=True) == ""
 
 
 def test_a_copy_elsewhere_that_is_behind_is_waited_for() -> None:
-    assert "not in sync on brokers 3" in isr(DEAD, 1)
+    assert "trades 0 has no leader yet, or a replica elsewhere is not in sync" in isr(DEAD, 1)
 
 
 def test_once_begun_its_own_copies_may_be_in_sync_alone_elsewhere_not() -> None:
-    assert "last copy" not in isr("healthy", 1, 2, 3, begun=True)
-    assert isr("healthy", 1, 3, begun=True) == ""
-    assert isr("healthy", 1, 2, begun=True)
+    assert isr("healthy", 1, 2, 3) == ""
+    assert isr("healthy", 1, 3) == ""
+    assert isr("healthy", 1, 2)
+
+
+def test_the_throttle_stays_until_the_guardian_has_restored_the_topics() -> None:
+    assert unsettled(LAB, ["kafka2"], seen("healthy")) == ""
+    stand = seen("last-stand").registry.last_stand
+    lowered = replace(seen("healthy"), registry=replace(seen("healthy").registry, last_stand=stand))
+    assert "the guardian" in unsettled(LAB, ["kafka2"], lowered)
 
 
 @pytest.mark.parametrize("name", ["kafka2", "witness1"])
 def test_who_lives_is_known_by_what_the_others_see(name: str) -> None:
     found = answers("healthy")
-    assert "its ZooKeeper is a follower" in lives(LAB, name, snapshot(found))
+    assert f"on {name} is a follower" in lives(LAB, [name], snapshot(found))
     # Under its old address nobody asks it any more; the leader still counts it.
     found["voters"][name] = {"complaint": "no answer"}
-    assert "one follower more" in lives(LAB, name, snapshot(found))
+    assert "one follower more" in lives(LAB, [name], snapshot(found))
 
 
 def test_who_cannot_be_asked_does_not_say_that_another_is_dead() -> None:
@@ -107,7 +134,7 @@ def test_who_cannot_be_asked_does_not_say_that_another_is_dead() -> None:
         answer = found[part]["kafka1"] if part == "voters" else found[part]
         answer.clear()
         answer["complaint"] = "no answer within 3 s"
-        assert "no answer within 3 s" in lives(LAB, "kafka2", snapshot(found))
+        assert "no answer within 3 s" in lives(LAB, ["kafka2"], snapshot(found))
 
 
 def test_a_machine_that_is_smaller_than_the_others_is_said() -> None:
@@ -122,13 +149,7 @@ def test_a_machine_that_is_smaller_than_the_others_is_said() -> None:
 def test_a_registered_broker_lives() -> None:
     found = answers(DEAD)
     found["registry"]["nodes"]["/brokers/ids/2"] = {"endpoints": ["PLAINTEXT://198.18.0.12:9092"]}
-    assert "broker 2 is registered at 198.18.0.12:9092" in lives(LAB, "kafka2", snapshot(found))
-
-
-def test_the_copies_that_are_not_in_sync_yet() -> None:
-    host = LAB.hosts["kafka2"]
-    assert behind(seen(DEAD).topics, host)["trades"] == [0, 1, 2, 3, 4, 5]
-    assert behind(seen("healthy").topics, host) == {}
+    assert "broker 2 is registered at 198.18.0.12:9092" in lives(LAB, ["kafka2"], snapshot(found))
 
 
 def test_a_deploy_is_due_until_every_service_was_healthy_and_runs() -> None:

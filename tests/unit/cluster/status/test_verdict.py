@@ -27,6 +27,7 @@ from tests.unit.snapshots_base import LAB, changed, judged, restarted, unit
 
 # --- the table: a state, its verdict, what it must say, what is to be done ---
 
+DESTROYED = "; if destroyed, boot a bare machine in its place"
 TABLE: dict[str, tuple[State, str, str]] = {
     "healthy": ("full", "all replicas are in sync, all of ZooKeeper's voters follow", ""),
     "broker-missing": (
@@ -43,33 +44,33 @@ TABLE: dict[str, tuple[State, str, str]] = {
     "machine-dead": (
         "degraded",
         "kafka2 answers to nothing",
-        "switch kafka2 on, or mend the network",
+        "switch kafka2 on, or mend the network" + DESTROYED,
     ),
     "two-machines-dead": (
         "down",
         "nothing can be written: all 24 partitions are under min ISR",
-        "switch kafka2 and kafka3 on, or mend the network",
+        "switch kafka2 and kafka3 on, or mend the network" + DESTROYED,
     ),
     "last-stand": (
         "last stand",
         "kafka1 takes all writes alone",
-        "switch kafka2 and kafka3 on, or mend the network",
+        "switch kafka2 and kafka3 on, or mend the network" + DESTROYED,
     ),
     "all-down": (
         "down",
         "nothing can be written: no broker answers",
-        "switch kafka1, kafka2 and kafka3 on, or mend the network",
+        "switch kafka1, kafka2 and kafka3 on, or mend the network" + DESTROYED,
     ),
     "one-left": (
         "down",
         "(without a leader); kafka1, kafka2, witness1 and witness2 answer to nothing",
-        "switch kafka1, kafka2, witness1 and witness2 on, or mend the network; where that cannot "
-        "be done soon: fab last-stand kafka3",
+        "switch kafka1, kafka2, witness1 and witness2 on, or mend the network"
+        f"{DESTROYED}; where that cannot be done soon: fab last-stand kafka3",
     ),
     "narrowed": (
         "last stand",
         "kafka3 takes all writes alone",
-        "one at a time: switch kafka1 on, or mend its network; fab rejoin kafka1",
+        "one at a time: switch kafka1 on, or mend its network; fab rejoin kafka1" + DESTROYED,
     ),
     "under-min-isr": (
         "down",
@@ -261,7 +262,7 @@ def test_a_leader_that_does_not_answer_takes_no_write_though_it_is_registered() 
     found = changed("healthy", die)
     assert found.state == "down"
     assert "(led by a broker that does not answer)" in found.headline
-    assert found.next == "switch kafka2 on, or mend the network"
+    assert found.next == "switch kafka2 on, or mend the network" + DESTROYED
 
 
 def test_brokers_that_catch_up_are_said_together() -> None:
@@ -494,8 +495,8 @@ def test_hosts_that_were_never_deployed_are_called_so(how: str) -> None:
 
 def test_one_host_without_anything_is_a_machine_that_was_replaced() -> None:
     found = changed("machine-dead", lambda a: a["machines"].update(kafka2={"complaint": BARE}))
-    assert (found.state, found.next) == ("degraded", "make deploy")
-    assert "nothing of Standfast is on kafka2" in found.line
+    assert (found.state, found.next) == ("degraded", "fab replace kafka2")
+    assert "a new machine stands in the place of kafka2" in found.line
 
 
 def test_it_is_never_full_where_a_topics_end_is_unknown() -> None:

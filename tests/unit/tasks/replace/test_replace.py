@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import io
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,14 +13,27 @@ import pytest
 from rich.console import Console
 
 import connect
-from cluster.model import Cluster
-from tasks.replace import copies, host_key, replace
+from cluster.observed.seen import BARE
+from cluster.replace.route import Route
+from tasks.deploy import Part
+from tasks.replace import arrival, copies, host_key, replace
 from tasks.replace.replace import Replacement
 from tests.unit.snapshots_base import LAB, seen
 
-FIRST = ["host key", "measure", "old is off", "record"]
-FILLED = ["throttle", "deploy", "copies", "no throttle"]
-LAST = ["settle", "sinks", "record goes", "verify"]
+FIRST = ["host key", "measure", "old is off", "gone", "record"]
+FILLED = ["throttle", Part.SERVICES, "rejoin", "copies", "settle", "no throttle", Part.ALL]
+LAST = ["sinks", "record goes", "verify"]
+
+
+def looks(monkeypatch: pytest.MonkeyPatch, state: str, *bare: str, **kafka2: bool) -> None:
+    """Let every look show that state, with these machines bare, or with kafka2 changed."""
+    found = seen(state)
+    machines = dict(found.machines)
+    if kafka2:
+        machines["kafka2"] = dataclasses.replace(machines["kafka2"], **kafka2)
+    unasked = {**found.unasked, **dict.fromkeys(bare, BARE)}
+    found = dataclasses.replace(found, machines=machines, unasked=unasked)
+    monkeypatch.setattr(Replacement, "look", lambda _: found)
 
 
 @pytest.fixture
@@ -35,31 +49,32 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         finally:
             found.append("no throttle")
 
-    def note(what: str) -> Callable[..., Any]:
-        return lambda *_, **__: found.append(what)
+    def note(what: str, result: object = None) -> Callable[..., Any]:
+        return lambda *_, **__: found.append(what) or result
 
-    for name, what in (
-        ("measure", "measure"), ("old_is_off", "old is off"), ("note", "record"),
-        ("deploy", "deploy"), ("settle", "settle"), ("sinks", "sinks"), ("verify", "verify"),
-        ("roll", "roll"),
-    ):  # fmt: skip
-        monkeypatch.setattr(Replacement, name, note(what))
+    for name in ("rejoin", "sinks", "verify", "roll", "put_voters_aside"):
+        monkeypatch.setattr(Replacement, name, note(name))
+    monkeypatch.setattr(Replacement, "settle", note("settle", seen("healthy")))
+    monkeypatch.setattr(Replacement, "forget", note("record goes"))
+    monkeypatch.setattr(Replacement, "deploy", lambda _, part, *__: found.append(part))
+    monkeypatch.setattr(replace, "deploy", lambda _, part=Part.ALL: found.append(part))
+    monkeypatch.setattr(arrival, "measure", note("measure"))
+    monkeypatch.setattr(arrival, "old_is_off", note("old is off"))
+    monkeypatch.setattr(replace.ensemble, "until", note("gone"))
+    monkeypatch.setattr(replace.tasks, "run_on", note("record", {}))
     monkeypatch.setattr(host_key, "take", note("host key"))
+    monkeypatch.setattr(replace, "narrow_to", note("narrow"))
     monkeypatch.setattr(replace, "throttled", throttled)
     monkeypatch.setattr(replace, "lift", lambda _: [])
     monkeypatch.setattr(copies, "fill", note("copies"))
-    monkeypatch.setattr(connect, "run", note("record goes"))
     monkeypatch.setattr(replace.tasks, "rendered", lambda _: {})
-    monkeypatch.setattr(Replacement, "look", lambda *_: seen("machine-dead"))
-    monkeypatch.setattr(Replacement, "begun", lambda _: False)
-    monkeypatch.setattr(Replacement, "deployed", lambda _: False)
-    monkeypatch.setattr(Replacement, "moved", lambda *_: False)
+    looks(monkeypatch, "machine-dead", "kafka2")
     return found
 
 
-def run(name: str = "kafka2", cluster: Cluster = LAB) -> int:
+def run(name: str = "kafka2") -> int:
     lock: Any = SimpleNamespace(keep=lambda: None)
-    of = Replacement(cluster, Console(file=io.StringIO()), name, 10**6, lock)
+    of = Replacement(LAB, Console(file=io.StringIO()), [name], 10**6, lock)
     return of.run(off=False, key="", yes=False)
 
 
@@ -71,7 +86,7 @@ def test_nothing_is_deployed_before_the_old_machine_is_off(done: list[str]) -> N
 def test_what_was_interrupted_goes_on_and_asks_nothing_again(
     done: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Replacement, "begun", lambda _: True)
+    looks(monkeypatch, "healthy", replacing=True)
     run()
     assert done == ["host key", *FILLED, *LAST]
 
@@ -79,10 +94,32 @@ def test_what_was_interrupted_goes_on_and_asks_nothing_again(
 def test_a_machine_that_was_deployed_on_is_no_replacement(
     done: list[str], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(Replacement, "deployed", lambda _: True)
+    looks(monkeypatch, "healthy")
     assert run() == 0
     assert done == ["host key"]
     assert "nothing to replace" in capsys.readouterr().out
+
+
+def test_the_topics_are_left_to_the_guardian_while_a_last_stand_lasts(done, monkeypatch):
+    monkeypatch.setattr(Replacement, "settle", lambda _: seen("last-stand"))
+    run()
+    assert Part.SERVICES in done
+    assert Part.ALL not in done
+
+
+@pytest.mark.parametrize(
+    ("routes", "then"),
+    [
+        ((Route.NARROW, Route.JOIN), ["narrow", *FILLED, *LAST]),
+        ((Route.RESTORE,) * 2, ["put_voters_aside", Part.FILES, "record goes"]),
+        ((Route.ANEW,) * 2, ["put_voters_aside", "record goes", Part.ALL, "verify"]),
+    ],
+)
+def test_the_route_is_decided_again_once_the_old_machine_is_off(routes, then, done, monkeypatch):
+    answers = iter((Route.JOIN, Route.JOIN, *routes))
+    monkeypatch.setattr(replace, "route", lambda *_: next(answers))
+    run()
+    assert done == [*FIRST, *then]
 
 
 @pytest.mark.parametrize("ended", [OSError("it stood still"), KeyboardInterrupt(), SystemExit(1)])
@@ -106,13 +143,16 @@ def test_where_it_is_refused_nothing_is_done(
         run("kafka1")
     assert ended.value.code == 1
     assert done == []
-    assert "replace: refused, and nothing was changed: another machine" in capsys.readouterr().err
+    assert (
+        "replace: refused, and nothing was changed: kafka2 must be replaced too"
+        in capsys.readouterr().err
+    )
 
 
 def test_the_others_learn_a_new_address_once_the_copies_are_in_sync(
     done: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Replacement, "moved", lambda *_: True)
+    monkeypatch.setattr(replace.decide, "unknown", lambda *_: True)
     monkeypatch.setattr(Replacement, "roll", lambda _: done.append("roll") or 0)
     run()
     assert done == [*FIRST, *FILLED, "roll", *LAST]

@@ -1,0 +1,117 @@
+"""From every mix of alive, off and destroyed machines, the advice of `fab status` ends at `full`:
+no advised command refuses, the advice never loops, and a loss of records is stated first.
+"""
+
+from dataclasses import replace
+from itertools import product
+
+import pytest
+
+from cluster.settings import values
+from cluster.status.verdict import verdict
+from tests.unit import verify_base
+from tests.unit.world_base import DESTROYED, EMPTY, OFF, UP, World
+
+LAB = replace(verify_base.lab(), consumers={})
+MORE = {
+    name: replace(
+        LAB.hosts["kafka1"], name=name, address=of.address, broker_id=n, zookeeper_id=None
+    )
+    for name, n, of in zip(("kafka4", "kafka5"), (4, 5), LAB.witnesses.values(), strict=True)
+}
+SHAPES = {
+    "witnesses": LAB,
+    "no witnesses": replace(LAB, witnesses={}),
+    "five brokers, three voters": replace(LAB, hosts=LAB.hosts | MORE, witnesses={}),
+}
+
+
+@pytest.fixture(autouse=True)
+def _topics_are_computed_once(monkeypatch):
+    known = {name: values.topic_settings(LAB, topic) for name, topic in LAB.all_topics.items()}
+    monkeypatch.setattr(values, "topic_settings", lambda _, topic: known[topic.name])
+
+
+def follow(world):
+    """Return each piece of advice on the way to `full`, with its cause."""
+    steps = []
+    while (found := verdict(world.cluster, world.snapshot(), {}, {})).state != "full":
+        step = (found.next, found.causes[0].what)
+        assert step not in steps, (step, steps)
+        steps.append(step)
+        world.do(found.next)
+    assert world.up() == list(world.of)
+    return steps
+
+
+def mixes(cluster):
+    for fates in product((UP, OFF, DESTROYED), repeat=len(cluster.nodes)):
+        yield dict(zip(cluster.nodes, fates, strict=True))
+
+
+def stale(world):
+    world.strike({"kafka3": OFF})
+
+
+def narrowed(world):
+    world.strike(dict.fromkeys(world.cluster.voters.keys() - {"kafka3"}, OFF))
+    world.do("fab last-stand kafka3")
+
+
+def half_rejoined(world):
+    narrowed(world)
+    world.do("switch kafka1 and kafka2 on")
+    world.do("fab rejoin kafka1")
+
+
+def left_out(world):
+    narrowed(world)
+    world.do("switch them on")
+
+
+@pytest.mark.parametrize("before", [World.settle, stale, narrowed, half_rejoined, left_out])
+@pytest.mark.parametrize("shape", SHAPES)
+def test_every_mix_has_a_way_back(shape, before):
+    for fates in mixes(SHAPES[shape]):
+        world = World(SHAPES[shape])
+        before(world)
+        world.strike(fates)
+        lost = world.has_lost_records()
+        try:
+            steps = follow(world)
+            stated = any(" lost" in what or "fab restore" in do for do, what in steps)
+            assert stated or not lost, steps
+            assert lost or not any("--discard" in do or "--elect" in do for do, _ in steps), steps
+        except AssertionError as error:
+            raise AssertionError(f"{fates}: {error}") from error
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_replacement_that_was_interrupted_goes_on(shape):
+    for fates in mixes(SHAPES[shape]):
+        world = World(SHAPES[shape])
+        world.strike(fates)
+        for machine in (m for m in world.of.values() if m.state == DESTROYED):
+            machine.state, machine.replacing = EMPTY, True
+        follow(world)
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_voters_that_lost_their_data_have_a_way_back(shape):
+    voters = SHAPES[shape].voters
+    for kept in product((True, False), repeat=len(voters)):
+        world = World(SHAPES[shape])
+        for name, tree in zip(voters, kept, strict=True):
+            world.of[name].tree = tree
+        world.settle()
+        restored = any(do.startswith("fab restore") for do, _ in follow(world))
+        assert restored == (not any(kept))
+
+
+@pytest.mark.parametrize(
+    "destroyed", ["kafka2,kafka3", "kafka1,witness2", "kafka1,kafka2,witness1"]
+)
+def test_the_machines_are_replaced_by_one_command(destroyed):
+    world = World(LAB)
+    world.strike(dict.fromkeys(destroyed.split(","), DESTROYED))
+    assert [do for do, _ in follow(world)][1:] == [f"fab replace {destroyed}"]
