@@ -122,6 +122,17 @@ def test_the_route_is_decided_again_once_the_old_machine_is_off(routes, then, do
     assert done == [*FIRST, *then]
 
 
+def test_a_sink_that_could_not_be_asked_is_not_called_whole(monkeypatch):
+    audit = SimpleNamespace(unasked={"kafka1": "timed out"})
+    found = SimpleNamespace(audits={"collector": audit}, count=lambda _: 0)
+    monkeypatch.setattr(replace, "SETTLES", 0)
+    monkeypatch.setattr(replace, "show", lambda *_: None)
+    monkeypatch.setattr(replace.auditing, "audit", lambda *_: found)
+    monkeypatch.setattr(replace.tasks, "rendered", lambda _: {})
+    with pytest.raises(OSError, match="not every host could be asked what collector lacks"):
+        Replacement(LAB, Console(file=io.StringIO()), ["kafka2"], 1, None).sinks()
+
+
 @pytest.mark.parametrize("ended", [OSError("it stood still"), KeyboardInterrupt(), SystemExit(1)])
 @pytest.mark.parametrize("at", ["deploy", "copies"])
 def test_the_throttle_goes_however_it_ends(
