@@ -41,7 +41,7 @@ def requests(printed: str) -> list[str]:
 
 def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
     """Put each identity's certificate and trust files beside its key."""
-    commands = []
+    commands: list[str] = []
     for one, certificate, beside in signed:
         # The certificate last: a client may use it at once.
         commands += _replace(one, {**beside, OWN: certificate})
