@@ -42,7 +42,7 @@ def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str
         raise OSError(f"the preflight says: {done.stderr.strip()}") from None
     wrong = [r for r in found if r["machine"] in names and r["outcome"] == "failed"]
     for result in wrong:
-        console.print(f"{result['machine']}: {result['check']}: {result['text']}", markup=False)
+        console.print(f"{result['machine']}: {result['check']}: {result['text']}")
     if wrong:
         unfit = listed(sorted({result["machine"] for result in wrong}))
         connect.die(f"replace: {unfit} is not fit, and nothing was deployed there\n"
@@ -59,7 +59,7 @@ def old_is_off(cluster: Cluster, console: Console, name: str, word: bool, yes: b
     """Make sure that the old machine is off: by its fence, or the operator's `word`; or exit."""
     fence = cluster.nodes[name].fence
     if fence and not word:
-        console.print(f"{name}: {' '.join(fence)}", markup=False)
+        console.print(f"{name}: {' '.join(fence)}")
         question = "switch the old machine off with that? (no, if it is the new one's) [yes/no] "
         if not (yes or tasks.typed("replace", question, ["yes"], ALONE)):
             connect.die("replace: nothing was changed; where the old one is off: --off")

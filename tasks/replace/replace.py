@@ -62,8 +62,8 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
         ensemble.chosen(cluster, "replace", name, cluster.present)
     limit, again = rate_of("replace", rate), command(names, cluster.without, discard)
     try:
-        with Lock(cluster, cluster.present, "a replacement") as lock:
-            return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)
+        lock = Lock(cluster, cluster.present, "a replacement")
+        return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)
     except Held as error:
         connect.die(f"replace: {error}")
     except (OSError, Declined) as error:
@@ -90,12 +90,15 @@ class Replacement:
 
     def run(self, off: bool, key: str, yes: bool) -> int:
         """Replace the machines, and return the exit code as `main` does."""
-        began = time.monotonic()
         self.route(self.look())
         for name in self.names:
             host_key.take(self.cluster, self.console, name, key)
-        self.lock.keep()
-        seen = self.look()
+        with self.lock:  # not sooner: if every machine is new, none could be locked
+            return self.locked(off, yes)
+
+    def locked(self, off: bool, yes: bool) -> int:
+        """Go on from the host keys."""
+        began, seen = time.monotonic(), self.look()
         todo = [name for name in self.names if not losses.is_begun(seen, name)]
         new = [name for name in todo if name in losses.never_deployed(self.cluster, seen)]
         for name in (name for name in todo if name not in new):

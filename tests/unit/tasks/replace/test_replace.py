@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import io
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from types import SimpleNamespace
 from typing import Any
 
@@ -73,7 +73,7 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 def run(name: str = "kafka2") -> int:
-    lock: Any = SimpleNamespace(keep=lambda: None)
+    lock: Any = nullcontext()
     of = Replacement(LAB, Console(file=io.StringIO()), [name], 10**6, lock)
     return of.run(off=False, key="", yes=False)
 
