@@ -76,6 +76,9 @@ class World:
                 self.of[name].state = OFF
         self.settle()
 
+    def key(self):
+        return (tuple(self.cluster.nodes), repr(self.of), tuple(self.isr.values()))
+
     def has_lost_records(self):
         return any(not any(self.of[self.ids[n]].log for n in isr) for isr in self.isr.values())
 
@@ -193,8 +196,8 @@ class World:
         if decided() is Route.NARROW:
             holders = losses.holders(cluster, self.snapshot())
             self.last_stand(holders[0], {}, among=holders)
-        if isinstance(how := decided(), Loss):
-            return  # the command stops with what is lost, which `fab status` then repeats
+        if type(how := decided()) in (Loss, ensemble.Refused):
+            return  # only a quorum shows the partitions: it stops, and `fab status` says why
         assert how in (Route.JOIN, Route.RESTORE, Route.ANEW), how
         for name in names:
             self.of[name].state, self.of[name].replacing = UP, False

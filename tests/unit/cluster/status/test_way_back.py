@@ -32,16 +32,21 @@ def _topics_are_computed_once(monkeypatch):
     monkeypatch.setattr(values, "topic_settings", lambda _, topic: known[topic.name])
 
 
-def follow(world):
+KNOWN = {}  # the rest of the way, by state: most ways meet after a step or two
+
+
+def follow(world, before=()):
     """Return each piece of advice on the way to `full`, with its cause."""
-    steps = []
-    while (found := verdict(world.cluster, world.snapshot(), {}, {})).state != "full":
-        step = (found.next, found.causes[0].what)
-        assert step not in steps, (step, steps)
-        steps.append(step)
+    key = world.key()
+    assert key not in before, "the advice loops"
+    if key not in KNOWN:
+        found = verdict(world.cluster, world.snapshot(), {}, {})
+        if found.state == "full":
+            assert world.up() == list(world.of)
+            return []
         world.do(found.next)
-    assert world.up() == list(world.of)
-    return steps
+        KNOWN[key] = [(found.next, found.causes[0].what), *follow(world, (*before, key))]
+    return KNOWN[key]
 
 
 def mixes(cluster):
