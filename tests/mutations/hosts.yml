@@ -1,7 +1,7 @@
 # What keeps alarms true, and gets them delivered.
 
 consumers/standfast/supervision.py:
-  tests: [standfast/test_supervision]
+  tests: [standfast/test_one_line]
   without:
     - why: A record's text cannot raise or end an alarm.
       text: '{one_line(line)}'
