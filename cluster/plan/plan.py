@@ -98,8 +98,7 @@ def plan(
         *last_stand.refusals(cluster, seen),
         *occupied.refusals(cluster, sets, seen.machines),
         *refusals(cluster, sets, seen.machines, topics),
-        *(one for one in risky if one.allow not in allowed),
-    )
+    ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
     rolled = steps(cluster, sets, seen)
     return Plan(
         install=tuple(bare),

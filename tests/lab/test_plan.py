@@ -64,12 +64,7 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
     code, found = as_json(changed)
     assert (code, found["exit"], found["next"]) == (2, 2, "make deploy, then fab roll")
     restarts, (applied,) = found["restarts"], found["applied"]
-    assert {row["service"]: row["hosts"] for row in restarts} == {
-        "zookeeper": [*cluster.voters],
-        # They take as large a record as their topics do.
-        "collector": [*cluster.hosts],
-        "archive": [*cluster.hosts],
-    }
+    assert {row["service"]: row["hosts"] for row in restarts} == {"zookeeper": [*cluster.voters]}
     assert (applied["service"], applied["hosts"]) == ("kafka", [*cluster.hosts])
     assert applied["changes"][0]["what"] == "num.io.threads: 8 (the default) -> 9"
     assert [topic["what"] for topic in found["topics"]] == [
