@@ -339,6 +339,7 @@ sections:
         reason: >-
           An open session must show its password again every ten minutes, so a changed password
           ends it within that time. By default a session is never asked again.
+        safe: {between: [1000, 9223372036854775807, 0], why: "a session would expire before its client has logged in again"}
 
 # Checked when an inventory sets them, though Standfast leaves them to Kafka's defaults.
 also_checked:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
@@ -38,8 +39,14 @@ PATIENCE = 120.0  # seconds for a JVM to serve, on a machine with much else to d
 @pytest.fixture(scope="package")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Servers, Cluster]]:
     """One voter and one broker with TLS, on loopback, with authorities of their own."""
-    folder = tmp_path_factory.mktemp("secured")
-    whole = local(lab())
+    yield from serve(tmp_path_factory.mktemp("secured"), QUICK)
+
+
+def serve(
+    folder: Path, settings: dict[str, str], number: int = 0
+) -> Iterator[tuple[Servers, Cluster]]:
+    """Run the servers, the broker with these settings. Each `number` has its own addresses."""
+    whole = local(lab(), number)
     (secret := folder / "secret").write_text(PASSWORD)
     old = Application("old", writes=("trades",), password_file=secret)
     name, host = next(iter(whole.hosts.items()))
@@ -50,10 +57,11 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Servers,
         canary=replace(whole.canary, replication=1, partitions=1),
         consumers={"collector": whole.consumers["collector"]},
         applications={"billing": BILLING, "flood": FLOOD, "old": old},
-        kafka=replace(whole.kafka, settings=QUICK),
+        kafka=replace(whole.kafka, settings=settings),
     )  # fmt: skip
     servers = Servers(folder)
-    with pytest.MonkeyPatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
+        stack.callback(lambda: [servers.stop(one) for one in list(servers.running)])
         patch.setenv(clients.IDENTITY, str(authority.operator(cluster)))
         servers.start(cluster, name, first=True)
         wait_until(lambda: mode(cluster), PATIENCE, "ZooKeeper")
@@ -61,8 +69,6 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Servers,
         wait_until(lambda: registered(cluster), PATIENCE, "Kafka")
         converge(cluster, folder)
         yield servers, cluster
-    for one in list(servers.running):
-        servers.stop(one)
 
 
 @pytest.fixture
