@@ -20,7 +20,7 @@ from cluster.plan.refused import LISTENER, Refusal
 from cluster.settings.catalogue import names
 from cluster.settings.disk import DAY_MS
 from cluster.settings.legal import default, whole
-from cluster.settings.values import broker_defaults, cluster_facts
+from cluster.settings.values import broker_defaults, cluster_facts, topic_values
 
 Machines = Mapping[str, MachineSeen]
 RULES = "firewall.nft"
@@ -96,6 +96,28 @@ def needed(
         *_of_peers(cluster, sets, machines, before, securing),
     )
     return folded(dict.fromkeys(found))
+
+
+def of_restore(
+    cluster: Cluster, before: Deployed, backup: Mapping[str, Mapping[str, str]]
+) -> list[Refusal]:
+    """Return the same for a restore, which sets the inventory's values and reads only its brokers'
+    disks. Kafka cannot be asked, so both the hosts' record and the `backup`'s settings, by topic,
+    count: either may be the newer one.
+    """
+    changes = list(recorded_changes(cluster, before))
+    changes += [
+        {"topic": name, "kind": "setting", "what": key, "found": own.get(key, ""), "expected": new}
+        for name, own in backup.items()
+        if name in cluster.topics
+        for key, new in topic_values(cluster, cluster.topics[name]).items()
+    ]
+    why = "its disk would not be read, and records that only it has would be lost"
+    unread = (
+        Refusal((), f"broker {n}", "deployed", "not in the inventory", why, STALE, f"broker:{n}")
+        for n in sorted(before.broker_ids - {host.broker_id for host in cluster.hosts.values()})
+    )
+    return list(dict.fromkeys((*of_topics(cluster, {}, changes), *unread)))
 
 
 # --- records ---

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tomllib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -28,9 +28,14 @@ class Deployed:
 
 
 def deployed(machines: Mapping[str, MachineSeen]) -> Deployed:
-    """Read the hosts' current lists. A damaged one is skipped: the next deploy replaces it."""
+    """Read the hosts' current lists."""
+    return parsed(map(_list, machines.values()))
+
+
+def parsed(lists: Iterable[str]) -> Deployed:
+    """Parse the texts of lists. A damaged one is skipped: the next deploy replaces it."""
     found = Deployed()
-    for text in {_list(machine) for machine in machines.values()}:
+    for text in set(lists):
         with suppress(ValueError, KeyError, TypeError):
             listed = tomllib.loads(text)
             found.broker_ids.update(listed["brokers"])

@@ -38,6 +38,7 @@ OWN = {
         "min.insync.replicas": "2",
     },
 }  # fmt: skip
+THROTTLED = ".replication.throttled."  # in the name of each setting of a throttle
 KEPT = {"retention.ms": "-1", "retention.bytes": "-1"}
 
 
@@ -75,7 +76,11 @@ def restored(
     left_out = sorted(named - found.keys())
     gone = {f"{folder}{topic}" for topic in left_out for folder in (TOPICS, SETTINGS)}
     transient = tuple(f"{path}/" for path in (*MOMENTS, CLUSTER))  # older backups have some
-    nodes = {p: of for p, of in before.items() if not (p in gone or f"{p}/".startswith(transient))}
+    nodes = {
+        path: _unthrottled(content)
+        for path, content in before.items()
+        if not (path in gone or f"{path}/".startswith(transient))
+    }
     empty = {broker for broker, mine in copies.items() if not mine}
     doubtful: Places = {}
     unknown = []
@@ -101,7 +106,7 @@ def restored(
             "adding_replicas": {},
             "removing_replicas": {},
         }
-        own = before.get(f"{SETTINGS}{topic}", {}).get("config", OWN.get(topic))
+        own = nodes.get(f"{SETTINGS}{topic}", {}).get("config", OWN.get(topic))
         if own is None and topic not in settings:
             unknown.append(topic)
             own = KEPT
@@ -109,6 +114,20 @@ def restored(
         nodes[f"{SETTINGS}{topic}"] = {"version": 1, "config": config}
     nodes[PRODUCERS] = _producers(now)
     return Tree(nodes, doubtful, unknown, left_out)
+
+
+def topic_configs(tree: Mapping[str, Any]) -> dict[str, Mapping[str, str]]:
+    """Return the settings that a tree has on each topic."""
+    paths = (path for path in tree if path.startswith(SETTINGS))
+    return {path.removeprefix(SETTINGS): tree[path].get("config", {}) for path in paths}
+
+
+def _unthrottled(content: Any) -> Any:
+    """Drop a node's replication throttles: the reassignment that would remove them is gone."""
+    if not isinstance(content, dict) or "config" not in content:
+        return content
+    config = {key: of for key, of in content["config"].items() if THROTTLED not in key}
+    return {**content, "config": config}
 
 
 def _replicas(

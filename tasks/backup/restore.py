@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -22,6 +23,7 @@ from asking import ask
 from cluster.files.layout import (
     DATA,
     INITIALIZE,
+    KAFKA,
     META,
     MYID,
     SETS,
@@ -34,7 +36,6 @@ from cluster.health import servers as health
 from cluster.model import Cluster, Stage
 from cluster.observed.snapshot import snapshot
 from cluster.recovery.access import with_access
-from cluster.recovery.ensemble import Refused
 from cluster.recovery.partitions import Copy
 from cluster.recovery.tree import CLUSTER, Tree, restored
 from cluster.roll import gates
@@ -43,11 +44,11 @@ from cluster.security.identities import subject
 from cluster.settings.values import topic_values
 from cluster.words import listed, places
 from tasks.backup import archive, tree
+from tasks.backup.restore_checks import check
 from tasks.deploy import deploy
 from tasks.lock import Lock, ending
 from tasks.recovery import ensemble
 
-START = "fab status; make deploy starts what is stopped"
 NONE = "none"  # in place of a file: there is no backup
 STOPPED = 60.0  # seconds for a broker to be stopped
 READ = 1800.0  # seconds for a host to read the last segments of its copies
@@ -59,16 +60,6 @@ STOP = sh(
     "{ systemctl kill --signal=KILL kafka.service 2>/dev/null; true; }",
     f"{{ systemctl stop {SERVERS} 2>/dev/null; true; }}",
     "! pgrep -f '^/usr/bin/java .* kafka[.]Kafka '",
-)
-# An ensemble that started and was never written to has only the empty snapshot.0.
-HOLDS = sh(
-    f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
-    "! -name snapshot.0 2>/dev/null | head -n 1"
-)
-# What a machine has: the id of its broker's cluster, and whether Standfast is installed.
-HAS = sh(
-    f"{{ grep -aE '^cluster.id=[A-Za-z0-9_-]+$' {META} 2>/dev/null; true; }}",
-    f"{{ [ -e {SETS}/probe/staged ] || echo bare; }}",
 )
 
 
@@ -82,21 +73,21 @@ def main(file: str, yes: bool) -> int:
     if brokers := sorted(cluster.without & cluster.hosts.keys()):
         why = "a broker's disk may have what no other has; only a witness can be left out"
         connect.die(f"restore: without {listed(brokers)}: {why}", code=2)
-    with ending("restore", f"fab restore {file}"), Lock(cluster, cluster.present, "a restore"):
-        return _restore(cluster, console, before, yes)
+    again = shlex.join(["fab", "restore", file])
+    with ending("restore", again), Lock(cluster, cluster.present, "a restore"):
+        return _restore(cluster, console, before, yes, again)
 
 
-def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes: bool) -> int:
-    serving = _serving(cluster)
-    if refused := refusal(cluster, serving):
-        ensemble.refuse("restore", refused)
-    number = identify(cluster, before)
-    if isinstance(number, Refused):
-        ensemble.refuse("restore", number)
+def _restore(
+    cluster: Cluster, console: Console, before: Mapping[str, Any], yes: bool, again: str
+) -> int:
+    serving, number = check(cluster, before, again)
     passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
     question = "Stop every broker, and let ZooKeeper begin anew?"
     if not tasks.may(cluster, yes, "restore", question):
         connect.die("restore: nothing was changed")
+    if not yes:  # a voter may have come back while the question was open
+        serving, number = check(cluster, before, again)
     _everywhere(cluster, cluster.hosts, STOP, STOPPED)
     console.print("the brokers are stopped, and their disks are read")
     copies = _copies(cluster)
@@ -108,6 +99,8 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
         question = f"What only a missing copy had is gone: {places(made.doubtful)}. Go on?"
         if not tasks.agreed("restore", question):
             connect.die("restore: the brokers are stopped, and nothing else was changed")
+        serving, number = check(cluster, before, again)
+    _mark_empty_brokers(cluster, number)
     if not serving:
         begin(cluster)
         console.print(
@@ -125,67 +118,6 @@ def _restore(cluster: Cluster, console: Console, before: Mapping[str, Any], yes:
 
 
 # --- what there is ---
-
-
-def _serving(cluster: Cluster) -> bool:
-    """Whether ZooKeeper serves, on any machine."""
-    try:
-        return bool(ensemble.serving(cluster))
-    except ensemble.NoQuorum:
-        return False
-
-
-def refusal(cluster: Cluster, serving: bool) -> Refused | None:
-    """Return why ZooKeeper must not start anew, or None. Any data that a voter still has is newer
-    than a backup. Raises OSError.
-    """
-    if serving:  # an earlier restore may have come so far
-        if CLUSTER not in connect.registry(cluster):
-            return None
-        return Refused("ZooKeeper serves, and knows its cluster", START)
-    voters = cluster.there(cluster.voters)
-    found = connect.each(voters, lambda name: connect.run(cluster, name, HOLDS).strip())
-    if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:
-        gone = "where it is a witness that is destroyed: --without it"
-        return Refused(f"what it holds is not known: {'; '.join(silent)}", f"switch it on; {gone}")
-    if holding := [name for name, of in found.items() if of]:
-        hosts = [name for name in holding if name in cluster.hosts]
-        then = f"fab status; where no quorum comes back: fab last-stand {(hosts or ['HOST'])[0]}"
-        why = f"ZooKeeper's data are still there on {listed(holding)}, newer than any backup"
-        return Refused(why, then)
-    return None
-
-
-def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
-    """Return the cluster id on the brokers' disks, or why the machines and the backup's tree do not
-    fit together. Changes nothing. Raises OSError.
-    """
-    has = {n: of.split() for n, of in _everywhere(cluster, cluster.present, HAS, STOPPED).items()}
-    if bare := [name for name, words in has.items() if "bare" in words]:
-        then = f"fab replace {','.join(bare)}; then fab restore again"
-        return Refused(f"nothing of Standfast is on {listed(bare)}", then)
-    ids = {
-        name: of[0].partition("=")[2] for name, of in has.items() if of and name in cluster.hosts
-    }
-    if not ids:
-        then = "fab status; where the brokers' disks are not mounted, mount them"
-        return Refused("no broker's data name a cluster", then)
-    if len(set(ids.values())) != 1:
-        said = ", ".join(f"{name}: {of}" for name, of in ids.items())
-        then = f"on the host with foreign data, stop Kafka and move {DATA} away; then fab restore"
-        return Refused(f"the brokers' data are not of one cluster ({said})", then)
-    number = next(iter(ids.values()))
-    if before and before[CLUSTER]["id"] != number:
-        why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
-        return Refused(why, "fab restore with a backup of this cluster, or fab restore none")
-    return number
-
-
-def disks(cluster: Cluster) -> tuple[str, dict[int, dict[str, Copy]]]:
-    """Return the cluster id on the brokers' disks, and their replicas by id. Raises OSError."""
-    if isinstance(number := identify(cluster, {}), Refused):
-        raise OSError(number.why)
-    return number, _copies(cluster)
 
 
 def _copies(cluster: Cluster) -> dict[int, dict[str, Copy]]:
@@ -207,6 +139,28 @@ def show(console: Console, made: Tree) -> None:
 
 
 # --- what is done ---
+
+
+def _mark_empty_brokers(cluster: Cluster, number: str) -> None:
+    """Write the cluster id onto each broker's disk that has none, as Kafka does at its first start,
+    so that the start gate holds that broker too. It would give an empty ZooKeeper a new id.
+    """
+
+    def mark(name: str) -> str:
+        lines = f"version=0 broker.id={cluster.hosts[name].broker_id} cluster.id={number}"
+        write = (
+            f"install -d -o kafka -g kafka -m 750 {KAFKA} {DATA}",
+            f"printf '%s\\n' {lines} > {META}.tmp",
+            f"chown kafka: {META}.tmp",
+            f"sync {META}.tmp",
+            f"mv {META}.tmp {META}",
+            f"sync {DATA}",
+        )
+        return connect.run(
+            cluster, name, sh(f"{{ [ -s {META} ] || {{ {' && '.join(write)}; }}; }}")
+        )
+
+    tasks.all_of(connect.each(cluster.hosts, mark))
 
 
 def begin(cluster: Cluster) -> None:
@@ -242,12 +196,14 @@ def begin(cluster: Cluster) -> None:
 
 def _start(cluster: Cluster, console: Console) -> int:
     began = time.monotonic()
-    try:
-        for name in cluster.there(cluster.nodes):
-            units = " ".join(cluster.units(name).values())
-            connect.run(cluster, name, f"systemctl start --no-block {units}")
-    except OSError:  # a bare machine has no units yet
-        deploy(cluster)
+
+    def start(name: str) -> str:
+        units = " ".join(cluster.units(name).values())
+        return connect.run(cluster, name, f"systemctl start --no-block {units}")
+
+    # Start all others first: a deploy leaves a stopped broker with a staged change to the roll.
+    if tasks.split(connect.each(cluster.there(cluster.nodes), start))[1]:
+        deploy(cluster)  # a new machine has no units yet
 
     def lacks() -> str:
         seen = snapshot(ask.everything(cluster, {}, ask.SERVERS))

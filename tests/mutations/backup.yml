@@ -46,7 +46,7 @@ consumers/standfast/on_disk/copies.py:
       text: 'if lost := [*own, *self._lost]:'
       becomes: 'if lost := []:'
 
-tasks/backup/restore.py:
+tasks/backup/restore_checks.py:
   tests: [tasks/backup/test_restore]
   without:
     - why: What a voter still has is newer than any backup.
@@ -55,15 +55,37 @@ tasks/backup/restore.py:
     - why: What a machine holds that does not answer is not known.
       text: 'if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:'
       becomes: 'if silent := []:'
-    - why: The brokers may start only once all of the tree is there.
-      text: 'tree.write(servers, {"/consumers": "", **nodes}, owner)'
-      becomes: pass
     - why: The disks of two clusters are not merged into one.
       text: 'if len(set(ids.values())) != 1:'
       becomes: 'if False:'
     - why: Another cluster's backup is refused before a broker is stopped.
       text: 'if before and before[CLUSTER]["id"] != number:'
       becomes: 'if False:'
+    - why: A machine without Standfast is refused before a broker is stopped.
+      text: if "bare" in words
+      becomes: if False
+    - why: A restore with a stale inventory needs consent.
+      text: allow.missing(changes, again)
+      becomes: '""'
+    - why: The retention in a backup counts as much as the hosts' record.
+      text: topic_configs(before))
+      becomes: '{})'
+
+tasks/backup/restore.py:
+  tests: [tasks/backup/test_restore]
+  without:
+    - why: The brokers may start only once all of the tree is there.
+      text: 'tree.write(servers, {"/consumers": "", **nodes}, owner)'
+      becomes: pass
     - why: A restore brings back no old password and no revoked key.
       text: with_access(made.nodes, cluster, passwords, os.urandom(24))
       becomes: made.nodes
+    - why: A restore checks again after its first prompt.
+      text: 'if not yes:  #'
+      becomes: 'if False:  #'
+    - why: A restore checks again after the prompt about lost replicas.
+      text: "serving, number = check(cluster, before, again)\n    _mark"
+      becomes: "pass\n    _mark"
+    - why: An empty broker does not give the cluster a new id.
+      text: _mark_empty_brokers(cluster, number)
+      becomes: pass

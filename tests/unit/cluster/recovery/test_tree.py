@@ -198,3 +198,11 @@ def test_a_left_over_folder_is_no_replica(before: dict[str, Any]) -> None:
 def test_an_older_backups_notifications_are_left_out(folder: str) -> None:
     old = {folder: "", f"{folder}/acl_changes_0000000007": "Topic:trades"}
     assert not old.keys() & made(COPY, before=planned(1) | old).nodes.keys()
+
+
+def test_a_backups_throttles_do_not_come_back() -> None:
+    before = planned(1, 2, 3, **{"leader.replication.throttled.replicas": "0:1", "a": "b"})
+    before["/config/brokers/1"] = {"config": {"follower.replication.throttled.rate": "1", "c": "d"}}
+    nodes = made(COPY, COPY, COPY, before=before).nodes
+    assert nodes["/config/topics/trades"]["config"] == {"a": "b"}
+    assert nodes["/config/brokers/1"]["config"] == {"c": "d"}

@@ -15,13 +15,15 @@ from rich.console import Console
 import connect
 from cluster.model import Cluster, Security
 from cluster.recovery.tree import CLUSTER
-from tasks.backup import restore, tree
+from standfast.gate import whose
+from tasks.backup import restore, restore_checks, tree
 from tasks.recovery import ensemble
 from tests.unit.verify_base import lab
 
 COPY = {"epoch": 3, "end": 9, "high": 9, "fault": "", "noted": 3, "topic_id": "an id"}
 BEFORE = {CLUSTER: {"id": "mine"}}
 LAB = lab()
+AGAIN = "fab restore FILE"
 
 
 class Machines:
@@ -36,17 +38,25 @@ class Machines:
         self.id = "mine"
         self.has: dict[str, str] = {}
         self.copies = {"trades-0": COPY}
+        self.listed = ""
+        self.without_units = ""
+        self.commands: list[tuple[str, str]] = []
 
     def run(self, _: Cluster, name: str, command: str, seconds: float = 30) -> str:
         if name == self.silent:
             raise OSError(f"{name}: does not answer")
-        if command == restore.HOLDS:
+        if command == restore_checks.HOLDS:
             return self.holding.get(name, "")
-        if command == restore.HAS:
+        if command == restore_checks.HAS:
             return self.has.get(name, f"cluster.id={self.id}\n")
+        if command == restore_checks.LISTED:
+            return self.listed
+        if name == self.without_units and "start" in command and "kafka.service" in command:
+            raise OSError(f"{name}: Unit kafka.service not found")
+        self.commands.append((name, command))
         if "standfast copies" in command:
             return json.dumps(self.copies)
-        words = {restore.STOP: "stop", "initialize": "begin", "start": "start"}
+        words = {restore.STOP: "stop", "version=0": "mark", "initialize": "begin", "start": "start"}
         self.done += [what for word, what in words.items() if word in command][:1]
         return ""
 
@@ -78,13 +88,13 @@ def machines(monkeypatch: pytest.MonkeyPatch) -> Machines:
 
 
 def restored(before: dict[str, Any] = BEFORE, yes: bool = False) -> None:
-    assert restore._restore(LAB, Console(file=io.StringIO()), before, yes) == 0
+    assert restore._restore(LAB, Console(file=io.StringIO()), before, yes, AGAIN) == 0
 
 
 def test_the_brokers_may_start_once_the_tree_is_whole(machines: Machines) -> None:
     restored()
     order = list(dict.fromkeys(machines.done))
-    assert order == ["stop", "begin", "start", "the tree", "the cluster's id"]
+    assert order == ["stop", "mark", "begin", "start", "the tree", "the cluster's id"]
     assert machines.done[-1] == "start"
     assert machines.nodes["/brokers/topics/trades/partitions/0/state"]["isr"] == [1, 2, 3]
 
@@ -120,7 +130,7 @@ def test_where_anything_is_left_nothing_is_done(
 def test_a_witness_that_is_destroyed_is_left_out(machines: Machines) -> None:
     away = replace(LAB, without=frozenset({"witness1"}))
     machines.silent = "witness1"
-    assert restore._restore(away, Console(file=io.StringIO()), BEFORE, False) == 0
+    assert restore._restore(away, Console(file=io.StringIO()), BEFORE, False, AGAIN) == 0
     assert machines.done[-1] == "start"
 
 
@@ -159,7 +169,7 @@ def test_rights_and_passwords_are_the_inventorys(machines: Machines, tmp_path: P
     old = {"/config/users/gone": {"config": {}}, "/kafka-acl/Topic/gone": {"acls": []}}
     security = Security(tmp_path, revoked=("feed",))
     cluster = replace(LAB, security=security)
-    assert restore._restore(cluster, Console(file=io.StringIO()), BEFORE | old, True) == 0
+    assert restore._restore(cluster, Console(file=io.StringIO()), BEFORE | old, True, AGAIN) == 0
     assert not old.keys() & machines.nodes.keys()
     assert machines.nodes["/kafka-acl/Topic/*"]["acls"][0]["permissionType"] == "Deny"
 
@@ -175,11 +185,76 @@ def test_what_only_a_damaged_copy_had_is_given_up_by_an_operator_alone(
     assert "the cluster's id" in machines.done
 
 
+LONGER = str(99 * 86_400_000)
+LIST = 'brokers = {}\nbootstrap = []\n[[topic]]\nname = "trades"\nsettings = {{{}}}\n'
+
+
+@pytest.mark.parametrize(
+    ("listed", "backup", "name"),
+    [
+        (LIST.format([1, 2, 3], f'"retention.ms" = "{LONGER}"'), {}, "retention:trades"),
+        ("", {"retention.ms": LONGER}, "retention:trades"),
+        (LIST.format([1, 2, 3, 4], ""), {}, "broker:4"),
+    ],
+)
+def test_a_stale_inventory_needs_consent_before_a_broker_is_stopped(
+    listed, backup, name, machines, monkeypatch, capsys
+):
+    machines.listed, before = listed, BEFORE | {"/config/topics/trades": {"config": backup}}
+    said = refused(capsys, before=before, yes=True)
+    assert said.rstrip().endswith(f"ALLOW={name} {AGAIN}")
+    assert machines.done == []
+    monkeypatch.setenv("ALLOW", name)
+    restored(before)
+    assert machines.nodes["/config/topics/trades"]["config"]["retention.ms"] != LONGER
+
+
+@pytest.mark.parametrize(("prompt", "done"), [("may", set()), ("agreed", {"stop"})])
+def test_a_voter_that_came_back_during_a_prompt_keeps_its_data(
+    prompt, done, machines, monkeypatch, capsys
+):
+    def answer(*_):
+        machines.holding = {"kafka2": "log.1"}
+        return True
+
+    machines.copies = {"trades-0": {**COPY, "fault": "a flipped bit"}}
+    monkeypatch.setattr(restore.tasks, prompt, answer)
+    assert "still there on kafka2" in refused(capsys)
+    assert set(machines.done) == done
+
+
+def test_the_gate_holds_an_empty_broker_until_the_tree_is_complete(machines, tmp_path):
+    restored()
+    (command,) = [c for name, c in machines.commands if name == "kafka3" and "version=0" in c]
+    command = command.replace("/var/lib", str(tmp_path)).replace("-o kafka -g kafka", "")
+    command, data = command.replace("chown kafka:", "true"), tmp_path / "kafka/data"
+    assert whose.stranger(data, "") == ""
+    subprocess.run(command, shell=True, check=True)
+    assert "knows no cluster" in whose.stranger(data, "")
+    assert whose.stranger(data, "mine") == ""
+    meta = data / "meta.properties"
+    assert meta.read_text() == "version=0\nbroker.id=3\ncluster.id=mine\n"
+    meta.write_text("Kafka's own")
+    subprocess.run(command, shell=True, check=True)
+    assert meta.read_text() == "Kafka's own"
+
+
+def test_the_old_brokers_are_started_before_a_new_machine_is_deployed(machines, monkeypatch):
+    def deploy(_):
+        started.append({n for n, c in machines.commands if "start" in c and "kafka.service" in c})
+
+    started = []
+    machines.without_units, machines.has = "kafka1", {"kafka1": ""}
+    monkeypatch.setattr(restore, "deploy", deploy)
+    restored()
+    assert started[0] == {"kafka2", "kafka3"}
+
+
 def test_an_ensemble_that_began_and_was_given_nothing_holds_nothing(tmp_path: Path) -> None:
     """By the very command, in a folder in place of /var/lib."""
 
     def held() -> str:
-        command = restore.HOLDS.replace("/var/lib", str(tmp_path))
+        command = restore_checks.HOLDS.replace("/var/lib", str(tmp_path))
         done = subprocess.run(command, shell=True, capture_output=True, text=True, check=True)
         return done.stdout.strip().rpartition("/")[2]
 
