@@ -12,7 +12,7 @@ from cluster.inventory.check_combinations import check_together
 from cluster.inventory.draft import Draft
 from cluster.problems import did_you_mean, shown
 from cluster.settings.catalogue import Entry, Rule, catalogue, fill
-from cluster.settings.legal import SECURITY, unprefixed, whole, wrong_name, wrong_value
+from cluster.settings.legal import overrides_security, unprefixed, whole, wrong_name, wrong_value
 from cluster.settings.values import promise_facts
 
 LEAST_REASON = 10  # characters
@@ -51,8 +51,6 @@ def check(d: Draft) -> dict[str, str]:
     for kind, path, overrides in d.overrides():
         for name in overrides:
             _setting(d, unsafe, kind, path, overrides, name, facts)
-    if facts:
-        _derived(d, facts)
     check_together(d)
     return _accepted(d, unsafe)
 
@@ -70,18 +68,6 @@ def _promise(d: Draft, unsafe: Unsafe) -> None:
             f"must be at least 1, is {d.promise.outage_days}: the clock of retention runs on while"
             " the cluster is down"
         )
-
-
-def _derived(d: Draft, facts: Mapping[str, object]) -> None:
-    """Check the brokers' settings that are computed from the promise against their types."""
-    own = d.kafka.settings if d.kafka else {}
-    for entry in catalogue("broker").written:
-        fact = (entry.value or "").strip("{}")
-        if fact not in facts or fact == "replication" or own.keys() & {entry.name, *entry.aliases}:
-            continue
-        if wrong := wrong_value("broker", entry.name, str(facts[fact])):
-            what = f"{entry.name} is computed from it, and {wrong}"
-            d.problem("promise", f"{what}; promise fewer days, or set it under kafka.settings")
 
 
 def _racks(d: Draft, unsafe: Unsafe) -> None:
@@ -104,15 +90,15 @@ def _setting(
     facts: Mapping[str, object] | None,
 ) -> None:
     place, value = f"{path}.{name}", overrides[name]
-    base = unprefixed(kind, name)
-    entry, unit = catalogue(kind).find(name) or catalogue(kind).find(base) or (Entry(name), 1)
+    entry, unit = catalogue(kind).find(name) or (Entry(name), 1)
     if entry.owned is not None:
         d.problem(place, f"is decided by {entry.owned}; it cannot be set here")
         return
     wrong = wrong_name(kind, name)
     if wrong is None and not _is_named_safe(entry, value):
-        wrong = wrong_value(kind, base, value)
-    if wrong is None and d.raw.get("security") is not None and SECURITY.match(base):
+        wrong = wrong_value(kind, unprefixed(kind, name), value)
+    secured = d.raw.get("security") is not None
+    if wrong is None and secured and overrides_security(kind, name, value):
         wrong = "is decided by security; it cannot be set here"
     if wrong is None and _is_number(entry) and whole(value) is None:
         wrong = f"must be a whole number, is {shown(value)}"
@@ -120,7 +106,7 @@ def _setting(
         d.problem(place, wrong)
         return
     first = next((n for n in overrides if n in (entry.name, *entry.aliases)), name)
-    if name == base and name != first:
+    if name != first:
         d.problem(place, f"{first} sets the same; keep one of them")
         return
     for rule, hard in ((entry.limit, True), (entry.safe, False)):

@@ -10,7 +10,7 @@ import re
 from typing import Any
 
 from cluster.problems import did_you_mean, shown
-from cluster.settings.catalogue import CLIENT_KINDS, catalogue, names
+from cluster.settings.catalogue import CLIENT_KINDS, Entry, catalogue, names
 
 WHOLE = ("int", "integer", "long", "short", "ms", "hours", "ticks", "bytes", "kb", "port")
 FRACTION = ("double", "float")
@@ -31,11 +31,17 @@ BY_FILE = {  # how each server takes a secret that is not in its settings
 }
 BITS = {"short": 16, "long": 64, "kb": 64}  # Java's types; every other whole number has 32
 LISTENER = re.compile(r"listener\.name\.[^.]+\.(?:[^.]+\.(?=sasl\.|connections\.max\.reauth))?")
-# Who is trusted, and as whom. Ciphers, protocol versions and revocation checks are the site's.
+# The settings that change who is trusted, or as whom, besides those that the catalogue marks as
+# owned. Ciphers, protocol versions, providers and revocation checks are the site's.
 SECURITY = re.compile(
-    r"(?i)(?!.*(cipher|protocols|\.crl|\.ocsp|curves|sigalgs|timeout|ssl\.(quorum\.)?protocol$))"
-    r"((zookeeper\.|enable\.)?(ssl|sasl)\.|security\.|principal\.builder|delegation\.token\."
-    r"|control\.plane\.|client\.quota\.callback\.class|authProvider\.|quorum\.auth\.)"
+    r"(zookeeper\.)?ssl\.endpoint\.identification\.algorithm|ssl\.principal\.mapping\.rules"
+    r"|ssl\.(engine\.factory\.class|trustmanager\.algorithm|truststore\.certificates)"
+    r"|ssl\.keystore\.(key|certificate\.chain|location)|ssl\.(ca|certificate)\.pem"
+    r"|principal\.builder\.class|sasl\.(jaas\.config|login\.class|server\.callback\..*)"
+    r"|sasl\.enabled\.mechanisms"
+    r"|delegation\.token\.(secret|master)\.key|control\.plane\.listener\.name"
+    r"|enable\.ssl\.certificate\.verification|skipACL|authProvider\..*"
+    r"|ssl\.(quorum\.)?(clientAuth|hostnameVerification|authProvider|context\.supplier\.class)"
 )
 SHORT = 8  # choices that fit into a message
 
@@ -100,6 +106,16 @@ def unprefixed(kind: str, name: str) -> str:
     """Return the setting that `name` sets: a broker's may have a listener's prefix."""
     prefix = LISTENER.match(name) if kind == "broker" else None
     return name[prefix.end() :] if prefix else name
+
+
+def overrides_security(kind: str, name: str, value: str) -> bool:
+    """Whether a setting changes what `security` decides. One that restates it changes nothing."""
+    base = unprefixed(kind, name)
+    entry, _ = catalogue(kind).find(base) or (Entry(base), 1)
+    if entry.owned != "security" and not SECURITY.fullmatch(base):
+        return False
+    decided = entry.value or names(kind).get(base, {}).get("default")
+    return decided is None or value.lower() != str(decided).lower()
 
 
 def update_mode(name: str) -> str:

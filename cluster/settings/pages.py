@@ -46,6 +46,7 @@ WORDS = {
     "outage_days": "`outage_days`",
     "promised_ms": "`retention_days` + `outage_days`, in ms",
     "producer_id_ms": "`outage_days` and a day, in ms",
+    "producer_id_int": "`outage_days` and a day, in ms; at most 2147483647",
     "promised_minutes": "`retention_days` + `outage_days`, in minutes",
     "offsets_retention_minutes": "30 days, or twice `retention_days` + `outage_days`, in minutes",
     "id": "N",
@@ -78,6 +79,26 @@ accept_risk:
 
 The same goes for `promise.retention_days` below 7, `promise.outage_days` below 1,
 `topics.NAME.replication` below 3, and a sink of `kind: sqlite` outside a lab.
+
+**Refused with `security`**, whatever `accept_risk` says: a setting that changes who is trusted, or
+as whom. These are the ones that the tables below mark as decided by `security`, and the following.
+A listener's prefix (`listener.name.ssl.`) makes no difference. One of the following may restate its
+default, and a prefixed one the value that Standfast sets.
+
+- Brokers: `ssl.principal.mapping.rules`, `principal.builder.class`,
+  `ssl.endpoint.identification.algorithm` (also with `zookeeper.`), `ssl.engine.factory.class`,
+  `ssl.trustmanager.algorithm`, `ssl.truststore.certificates`, `ssl.keystore.key`,
+  `ssl.keystore.certificate.chain`, `sasl.jaas.config`, `sasl.login.class`,
+  `sasl.server.callback.handler.class`, `delegation.token.secret.key`,
+  `delegation.token.master.key`, `control.plane.listener.name`, and a listener's
+  `sasl.enabled.mechanisms`.
+- ZooKeeper: `skipACL`, `authProvider.*`, `ssl.authProvider`; under `ssl.` and `ssl.quorum.`:
+  `clientAuth`, `hostnameVerification`, `context.supplier.class`.
+- Clients: `enable.ssl.certificate.verification`, `ssl.endpoint.identification.algorithm`,
+  `ssl.ca.pem`, `ssl.certificate.pem`, `ssl.keystore.location`.
+
+Ciphers, protocol versions, crypto providers and revocation checks are yours to set. A whole number
+must fit its type in Java: 32 bits, unless the setting is a `long` or a `short`.
 """
 
 

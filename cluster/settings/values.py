@@ -127,6 +127,7 @@ def promise_facts(promise: Promise, hosts: int) -> dict[str, object]:
         "promised_ms": days * DAY_MS,
         "promised_minutes": days * DAY_MINUTES,
         "producer_id_ms": (promise.outage_days + 1) * DAY_MS,
+        "producer_id_int": min((promise.outage_days + 1) * DAY_MS, 2**31 - 1),
         "offsets_retention_minutes": max(30, 2 * days) * DAY_MINUTES,
         "replication": min(3, hosts),
     }

@@ -12,3 +12,38 @@ cluster/plan/consent.py:
     - why: A connected client is not shut out.
       text: elif new and not admitted(new, address, port)
       becomes: elif False
+    - why: A topic is not compacted without consent.
+      text: word in new.lower() and word not in old.lower()
+      becomes: "False"
+    - why: The brokers' default retention is not lowered without consent.
+      text: "*_of_defaults(cluster, machines),"
+      becomes: ""
+    - why: A broker that holds replicas is not dropped.
+      text: "*_of_brokers(before, changes),"
+      becomes: ""
+    - why: A port is not closed under a connected client.
+      text: elif port in closing
+      becomes: elif False
+    - why: A restore does not leave a deployed broker's disk unread.
+      text: ", *unread)"
+      becomes: ",)"
+
+roles/consent.py:
+  tests: [cluster/plan/test_consent]
+  without:
+    - why: A deploy stops where consent is missing.
+      text: allow.missing(found)
+      becomes: '""'
+
+cluster/settings/legal.py:
+  tests: [cluster/plan/test_consent]
+  without:
+    - why: A listener's prefix does not override security.
+      text: base = unprefixed(kind, name)
+      becomes: base = name
+    - why: ZooKeeper's ACLs cannot be turned off beside security.
+      text: "|skipACL"
+      becomes: ""
+    - why: A number beyond its type would keep every broker from starting.
+      text: fits = -most - 1 <= int(value) <= most
+      becomes: fits = True

@@ -150,11 +150,12 @@ sections:
         safe: {at_least: "{promised_minutes}", why: "a group's position would be forgotten while its records are still kept"}
 
       - name: producer.id.expiration.ms
-        value: "{producer_id_ms}"
+        value: "{producer_id_int}"
         reason: >-
           So long a broker knows what an idempotent producer sent last. By default it forgets after a
           day: a feed that was blocked through a longer outage would be refused, and its records
-          stored twice when they are sent anew.
+          stored twice when they are sent anew. Kafka takes at most 2147483647 ms, 24.8 days: after a
+          longer outage the records that were in flight may be stored twice, and none is lost.
         safe: {at_least: "{producer_id_ms}", why: "a feed that waited through an outage of {outage_days} days would have records stored twice"}
 
   - title: How fast a death is noticed

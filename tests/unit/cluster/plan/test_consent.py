@@ -8,14 +8,17 @@ from pyinfra.api.exceptions import DeployError
 
 from cluster.files.render import file_sets
 from cluster.model import Firewall
+from cluster.observed.seen import TopicSeen, TopicsSeen
 from cluster.plan import consent
-from cluster.plan.deployed import removed
+from cluster.plan.deployed import Deployed, removed
 from cluster.plan.plan import plan
+from cluster.settings.legal import wrong_value
+from cluster.settings.values import broker_settings
 from roles.consent import require
 from standfast.servers.grants import Grant
 from standfast.topics import plan as topics
 from tests.unit.cluster.plan.test_plan import lab_with, seen
-from tests.unit.inventory_base import problems
+from tests.unit.inventory_base import loaded, problems
 from tests.unit.verify_base import ARTIFACTS, machine, set_seen
 
 LAB = replace(lab_with()[0], consumers={})
@@ -98,17 +101,74 @@ def test_a_plan_tells_rights_in_words_and_shows_no_diff_of_the_list():
     assert [len(f.lines) for f in found.files if f.service == "topics"] == [1]
 
 
+def test_a_plan_names_the_topics_and_consumers_that_the_inventory_dropped():
+    snapshot = seen(kafka1=machine(consumer_units=("consumer-gone.service",)))
+    there = dict.fromkeys(("trades", "dropped", "__consumer_offsets"), TopicSeen("", ()))
+    snapshot = replace(snapshot, topics=TopicsSeen(there))
+    topic, consumer = (n for n in plan(LAB, lab_with()[1], snapshot, []).notes if "is not in" in n)
+    assert topic == "topic dropped is not in the inventory: it keeps its records and settings"
+    assert consumer.startswith("kafka1: consumer-gone.service is not in the inventory, and stays")
+
+
+def test_a_port_at_which_a_client_is_connected_is_not_closed():
+    new = replace(LAB, ports=replace(LAB.ports, kafka=9192))
+    assert names(LAB, new, ("10.0.1.7", LAB.ports.kafka)) == {"peer:10.0.1.7"}
+
+
+def test_a_restore_names_a_deployed_broker_that_it_would_not_read():
+    (found,) = consent.of_restore(LAB, Deployed(broker_ids={1, 2, 3, 4}), {})
+    assert found.allow == "broker:4"
+
+
 @pytest.mark.parametrize(
     ("over", "says"),
     [
-        ("kafka: {settings: {ssl.principal.mapping.rules: DEFAULT}}", "decided by security"),
+        ("kafka: {settings: {ssl.principal.mapping.rules: 'RULE:.*/a/'}}", "decided by security"),
         ("kafka: {settings: {listener.name.ssl.ssl.client.auth: none}}", "decided by security"),
+        ("kafka: {settings: {listener.name.a.sasl.enabled.mechanisms: PLAIN}}", "decided by"),
         ("zookeeper: {settings: {ssl.clientAuth: none}}", "decided by security"),
         ("feed: {settings: {enable.ssl.certificate.verification: false}}", "decided by security"),
         ("kafka: {settings: {queued.max.requests: 2147483648}}", "type's limit"),
-        ("promise: {outage_days: 24}", "producer.id.expiration.ms is computed"),
     ],
 )
 def test_security_and_type_limits_hold_for_every_setting(tmp_path, over, says):
     (problem,) = problems(tmp_path, over)
     assert says in problem
+
+
+def test_no_accepted_risk_turns_zookeepers_acls_off(tmp_path):
+    risk = "accept_risk: [{setting: zookeeper.settings.skipACL, reason: we know better}]"
+    found = problems(tmp_path, "zookeeper: {settings: {skipACL: 'yes'}}", risk)
+    assert "zookeeper.settings.skipACL: is decided by security; it cannot be set here" in found
+
+
+def test_what_overrides_no_decision_of_security_is_accepted(tmp_path):
+    over = """
+    feed: {settings: {ssl.endpoint.identification.algorithm: https, ssl.providers: default}}
+    zookeeper: {settings: {skipACL: 'no', ssl.sslProvider: JDK, ssl.clientAuth: need}}
+    kafka:
+      settings:
+        ssl.secure.random.implementation: NativePRNG
+        sasl.server.max.receive.size: 65536
+        client.quota.callback.class: com.example.Quotas
+        connections.max.reauth.ms: 0
+        listener.name.ssl.ssl.client.auth: required
+        listener.name.sasl_ssl.max.connections: 500
+    """
+    assert problems(tmp_path, over) == []
+
+
+def test_what_follows_from_the_longest_promise_fits_its_type(tmp_path):
+    cluster = loaded(tmp_path, "promise: {outage_days: 24}")
+    longest = replace(cluster.promise, retention_days=3650, outage_days=3650)
+    for of in (cluster, replace(cluster, promise=longest)):
+        rows = {row.name: row.value for row in broker_settings(of, of.hosts["kafka1"])}
+        assert rows["producer.id.expiration.ms"] == "2147483647"
+        assert [n for n, v in rows.items() if v.isdigit() and wrong_value("broker", n, v)] == []
+
+
+def test_a_long_outage_with_its_own_expiration_and_accepted_risk_loads(tmp_path):
+    name = "producer.id.expiration.ms"
+    over = f"{{promise: {{outage_days: 24}}, kafka: {{settings: {{{name}: 2147483647}}}}}}"
+    risk = f"accept_risk: [{{setting: kafka.settings.{name}, reason: Kafka takes no more}}]"
+    assert problems(tmp_path, over, risk) == []
