@@ -10,8 +10,6 @@
 
 The first deploy makes the authorities, unless a company's certificates lie there.
 Who has the folder can become anybody in the cluster.
-
-Over 300 lines: no other file may touch the authorities' keys.
 """
 
 from __future__ import annotations
@@ -19,7 +17,6 @@ from __future__ import annotations
 import os
 import secrets
 import shutil
-import subprocess
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -38,7 +35,6 @@ from cluster.renewal.certificates import (
     AUTHORITIES,
     LIFE,
     NEXT,
-    PEM,
     beside,
     ended,
     foreign,
@@ -77,7 +73,8 @@ class Authority:
         if place.exists() or not self.security.sign:
             signs = self._key(place, self.certificates[name])
             return signing.certificate(identity, key, LIFE, self.certificates[name], signs)
-        made = self._signed_elsewhere(identity, request, place.with_suffix(".crt"))
+        issuer = place.with_suffix(".crt")
+        made = signing.by_command(self.security.sign, identity, request, issuer, LIFE)
         files = {OWN: made, **beside(identity, self.certificates)}
         why = wrong(identity, files, self.certificates, datetime.now(UTC))
         if why := why or signing.unfit(identity, key, made, LIFE):
@@ -118,27 +115,6 @@ class Authority:
                 if OWN not in there or foreign(there, self.certificates) or ended({"": there}, now):
                     raise
         return folder
-
-    def _signed_elsewhere(self, identity: Identity, request: str, issuer: Path) -> str:
-        """The first certificate that the inventory's command prints for a request, or ""."""
-        command = self.security.sign
-        told = {
-            "STANDFAST_AUTHORITY": identity.authority,
-            "STANDFAST_ISSUER": str(issuer),
-            "STANDFAST_SUBJECT": identity.subject,
-            "STANDFAST_ADDRESS": identity.address,
-            "STANDFAST_DAYS": str(LIFE.days),
-        }
-        try:
-            done = subprocess.run(
-                command, cwd=fields.ROOT, env={**os.environ, **told}, input=request,
-                stdout=subprocess.PIPE, text=True, errors="replace", timeout=fields.ANSWER,
-            )  # fmt: skip
-        except (OSError, subprocess.TimeoutExpired) as error:
-            raise OSError(f"security.sign: {command[0]} cannot be run ({error})") from None
-        if done.returncode:
-            raise OSError(f"security.sign: {command[0]} ended with {done.returncode}")
-        return next(iter(PEM.findall(f"{done.stdout}\n")), "")
 
     def _key(self, place: Path, certificate: str) -> object:
         pem, command = _read(place), self.security.passphrase

@@ -1,9 +1,15 @@
-"""Keys, requests and certificates, made with `cryptography`. All of them travel as PEM."""
+"""Keys, requests and certificates, made with `cryptography` or by a company's command. All of them
+travel as PEM.
+"""
 
 from __future__ import annotations
 
 import ipaddress
+import os
+import subprocess
+from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 from cryptography import x509
@@ -11,6 +17,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 
+from cluster import fields
+from cluster.renewal.certificates import PEM
 from cluster.security.identities import Identity
 
 LASTS = timedelta(days=3650)  # the lifetime of an authority's own certificate
@@ -72,6 +80,31 @@ def certificate(
     if identity.address:
         made = made.add_extension(_address(identity), critical=False)
     return _text(made.sign(signs, hashes.SHA256()))
+
+
+def by_command(
+    command: Sequence[str], identity: Identity, request: str, issuer: Path, life: timedelta
+) -> str:
+    """Return the first certificate that the inventory's `command` prints for a request, or "".
+    Raises OSError.
+    """
+    told = {
+        "STANDFAST_AUTHORITY": identity.authority,
+        "STANDFAST_ISSUER": str(issuer),
+        "STANDFAST_SUBJECT": identity.subject,
+        "STANDFAST_ADDRESS": identity.address,
+        "STANDFAST_DAYS": str(life.days),
+    }
+    try:
+        done = subprocess.run(
+            command, cwd=fields.ROOT, env={**os.environ, **told}, input=request,
+            stdout=subprocess.PIPE, text=True, errors="replace", timeout=fields.ANSWER,
+        )  # fmt: skip
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise OSError(f"security.sign: {command[0]} cannot be run ({error})") from None
+    if done.returncode:
+        raise OSError(f"security.sign: {command[0]} ended with {done.returncode}")
+    return next(iter(PEM.findall(f"{done.stdout}\n")), "")
 
 
 def unfit(identity: Identity, key: ec.EllipticCurvePublicKey, pem: str, life: timedelta) -> str:
