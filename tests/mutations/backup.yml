@@ -6,6 +6,9 @@ tasks/backup/backup.py:
     - why: An older backup is never written over.
       text: os.link(partial, file)
       becomes: partial.replace(file)
+    - why: The authority's keys never lie in a backup that is not encrypted.
+      text: authority_files(cluster) if recipient else {}
+      becomes: authority_files(cluster)
 
 cluster/recovery/tree.py:
   tests: [cluster/recovery/test_tree]
@@ -25,6 +28,9 @@ cluster/recovery/tree.py:
     - why: A restored notification makes the brokers skip later revocations.
       text: (*MOMENTS, CLUSTER)
       becomes: (CLUSTER,)
+    - why: A backup's throttles do not slow the replicas for ever.
+      text: if THROTTLED not in key
+      becomes: if True
     - why: A left-over folder does not stand in for a lost replica.
       text: return len(epochs) < len(possible) and epochs.count(max(epochs)) < wanted
       becomes: return False

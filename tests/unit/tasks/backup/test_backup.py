@@ -14,6 +14,7 @@ import pytest
 
 import connect
 from cluster.model import Cluster
+from connect import authority
 from tasks.backup import archive, backup, encrypt, tree
 from tasks.recovery import ensemble
 from tests.unit.inventory_base import loaded
@@ -121,7 +122,37 @@ def test_what_is_no_backup_is_said_with_its_place() -> None:
             archive.unpack(content, "it.tar")
 
 
+def test_a_backup_of_an_earlier_release_opens():
+    parts = {
+        "backup.json": b'{"name": "test", "at": 1.0, "by": "ops"}',
+        "zookeeper.json": b'{"/cluster/id": {"version": "1", "id": "xyz"}}',
+        "sets.json": b'{"kafka1": {"kafka/current": "abc"}}',
+        "inventory/inventory/test.yml": b"name: test",
+    }
+    found = archive.unpack(archive.tar_of(parts, 1.0), "it")
+    assert found.tree["/cluster/id"]["id"] == "xyz"
+    assert found.sets == {"kafka1": {"kafka/current": "abc"}}
+    assert found.files == {"inventory/test.yml": b"name: test"}
+
+
 # --- encrypted ---
+
+
+@pytest.mark.parametrize("recipient", ["", "age1qqq"])
+def test_only_an_encrypted_backup_holds_the_authority(
+    recipient, cluster, tmp_path, monkeypatch, capsys
+):
+    folder = authority.operator(cluster).parent
+    monkeypatch.setattr(backup, "encrypted", lambda content, _: content[::-1])
+    file = tmp_path / "it"
+    assert backup.main(str(file), recipient) == 0
+    files = archive.unpack(file.read_bytes()[:: -1 if recipient else 1], "it").files
+    held = {tmp_path / name: of for name, of in files.items() if name.startswith("authority/")}
+    whole = {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    assert {folder / "cluster.key", folder / "passphrase"} <= whole.keys()
+    assert held == (whole if recipient else {})
+    assert ("not the authority folder" in capsys.readouterr().out) == (not recipient)
+
 
 GPG = """Key-Type: RSA
 Key-Length: 2048

@@ -18,7 +18,7 @@ from connect import authority, handshake
 from roles import identity as role
 from standfast import clients
 from standfast.probe.certificates import ends
-from tasks.identity import look, lost, succession
+from tasks.identity import look, lost, renew, succession
 from tasks.plan import try_clients
 from tasks.secure import secure
 from tests.unit import verify_base
@@ -145,3 +145,49 @@ def test_clients_can_be_tried_before_the_first_deploy_made_an_authority(cluster,
     monkeypatch.setenv(clients.IDENTITY, str(own))
     try_clients.check(cluster)
     assert clients.identity() == own
+
+
+def test_a_folder_of_a_namesake_or_of_a_later_format_is_refused(cluster):
+    claim = authority.of(cluster).folder / folders.CLAIM
+    claim.write_text(folders.claim(cluster).replace("10.0.", "10.9."))
+    with pytest.raises(OSError, match="another cluster named test"):
+        authority.load(cluster)
+    claim.write_text(folders.claim(cluster).replace('"format": 1', '"format": 2'))
+    with pytest.raises(OSError, match="has format 2"):
+        authority.load(cluster)
+
+
+def test_a_folder_from_before_a_change_of_authorities_is_refused(cluster, tmp_path):
+    seen, path = deployed(cluster), cluster.security.authority
+    copy = replace(cluster, security=Security(shutil.copytree(path, tmp_path / "copy")))
+    authority.successors(cluster)
+    authority.retire(path)
+    (found,) = membership.mismatches(copy, deployed(cluster, seen))
+    assert "holds generation 1 of the authority, and the cluster is at 2" in found.what
+
+
+def test_the_clusters_own_authority_is_not_replaced_as_lost(cluster, capsys):
+    with pytest.raises(SystemExit):
+        lost._prepare(cluster, SimpleNamespace(machines=deployed(cluster)))
+    assert "is this cluster's authority" in capsys.readouterr().err
+
+
+def test_nothing_is_renewed_or_replaced_while_a_lost_authority_is_in_use(
+    cluster, monkeypatch, capsys
+):
+    seen = SimpleNamespace(machines=deployed(cluster))
+    shutil.rmtree(cluster.security.authority)
+    lost._prepare(cluster, seen)
+    monkeypatch.setattr(look, "held_by", lambda *_: seen)
+    monkeypatch.setattr(handshake, "trial", lambda *_: pytest.fail("it went on"))
+    with pytest.raises(SystemExit):
+        renew._renew(cluster, [], {}, None)
+    with pytest.raises(SystemExit):
+        succession._begin(cluster, None, "")
+    assert capsys.readouterr().err.count("next: fab authority --retire") == 2
+
+
+def test_another_clusters_machines_are_not_secured(cluster, capsys):
+    with pytest.raises(SystemExit):
+        secure.learn(replace(cluster, name="staging"), SimpleNamespace(machines=deployed(cluster)))
+    assert "is test, not staging" in capsys.readouterr().err
