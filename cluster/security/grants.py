@@ -41,7 +41,7 @@ def _denied(cluster: str, security: Security) -> Iterator[Grant]:
 
 def _all(cluster: Cluster) -> Iterator[Grant]:
     for topic in cluster.topics:
-        yield _may(cluster, FEED, "topic", topic, "write")
+        yield from _writes(cluster, FEED, topic)
     for name, consumer in cluster.consumers.items():
         yield _may(cluster, name, "group", name, "read")
         for topic in consumer.topics:
@@ -49,21 +49,26 @@ def _all(cluster: Cluster) -> Iterator[Grant]:
         if isinstance(consumer, Collector):
             # `make verify` sends its records through every collector.
             yield _may(cluster, name, "topic", cluster.canary.name, "read")
-            yield _may(cluster, name, "topic", consumer.dead_letter, "write")
+            yield from _writes(cluster, name, consumer.dead_letter)
             for topic in consumer.topics:  # an audit asks whether a topic is compacted
                 yield _may(cluster, name, "topic", topic, "describe_configs")
         else:
             for topic in consumer.writes:
-                yield _may(cluster, name, "topic", topic, "write")
+                yield from _writes(cluster, name, topic)
     for name, own in cluster.applications.items():
         for topic in own.writes:
-            yield _may(cluster, name, "topic", topic, "write")
+            yield from _writes(cluster, name, topic)
         for topic in own.reads:
             yield _may(cluster, name, "topic", topic, "read")
         if own.reads:
             yield _may(cluster, name, "group", own.group or name, "read")
         if own.transactional:
             yield _may(cluster, name, "transactional_id", f"{own.transactional}…", "write")
+
+
+def _writes(cluster: Cluster, who: str, topic: str) -> Iterator[Grant]:
+    yield _may(cluster, who, "topic", topic, "write")
+    yield _may(cluster, who, "topic", topic, "describe_configs")  # to fit max.message.bytes
 
 
 def _may(cluster: Cluster, who: str, kind: str, name: str, operation: str) -> Grant:
