@@ -94,7 +94,11 @@ def test_an_application_may_do_what_its_entry_needs(tmp_path: Path) -> None:
         who = f"User:{identities.application(cluster, name).subject}"
         return {(g.kind, g.name, g.operation) for g in grants(cluster) if g.principal == who}
 
-    assert of("feed") == {("topic", "trades", "write"), ("topic", "trades.dead-letter", "write")}
+    assert of("feed") == {
+        ("topic", topic, operation)
+        for topic in ("trades", "trades.dead-letter")
+        for operation in ("write", "describe_configs")
+    }
     assert of("mine") == {("group", "mine", "read"), ("topic", "trades", "read")}
     assert of("collector") == {
         ("group", "collector", "read"),
@@ -102,6 +106,7 @@ def test_an_application_may_do_what_its_entry_needs(tmp_path: Path) -> None:
         ("topic", "trades", "describe_configs"),
         ("topic", "standfast.canary", "read"),
         ("topic", "trades.dead-letter", "write"),
+        ("topic", "trades.dead-letter", "describe_configs"),
     }
     assert all(isinstance(grant, Grant) for grant in grants(cluster))
 
@@ -171,6 +176,7 @@ def test_an_application_of_the_users_own_may_do_what_its_entry_says(tmp_path: Pa
     found = {(g.principal.split(",")[0][8:], g.kind, g.name, g.operation) for g in grants(cluster)}
     assert {grant[1:] for grant in found if grant[0] == "billing"} == {
         ("topic", "trades", "write"),
+        ("topic", "trades", "describe_configs"),
         ("topic", "trades.dead-letter", "read"),
         ("group", "billing", "read"),
         ("transactional_id", "billing-…", "write"),
