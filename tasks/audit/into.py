@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.model import Cluster
 from standfast.errors import Failure, UserError
-from standfast.feed.sender import Outgoing, Sender, Unsendable
+from standfast.feed.outgoing import Outgoing, Unsendable
+from standfast.feed.sender import Sender
 from standfast.textfile import sync_folder
 
 if TYPE_CHECKING:

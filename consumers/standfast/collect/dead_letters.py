@@ -6,7 +6,8 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from standfast.feed.sender import Outgoing, Sender, Unsendable
+from standfast.feed.outgoing import Outgoing, Unsendable
+from standfast.feed.sender import Sender
 from standfast.records import VALUE_LEFT_OUT, Key, Place, Record, dead_letter_headers
 
 if TYPE_CHECKING:

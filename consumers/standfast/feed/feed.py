@@ -20,8 +20,9 @@ from standfast import clients
 from standfast.errors import Failure
 from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, checksum
+from standfast.feed.outgoing import Outgoing, Unsendable
 from standfast.feed.pauses import Pauses
-from standfast.feed.sender import Outgoing, Sender, Unsendable
+from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
 SYNC_RECORDS = 5_000  # … or of so many
+PLAIN_BYTES = 900_000  # a smaller record with only the feed's three headers needs no check
 
 
 class RecordRefused(Failure):
@@ -104,8 +106,10 @@ class Feed:
         """Hand over one record, and return its sequence number. Waits where the queue is full.
 
         `event_time` is in Unix milliseconds, now where it is None. `sequence` defaults to the next
-        number; a caller that passes it must keep it unique. Raises RecordRefused for a record that
-        is known to be too large, and Failure where the feed can send no more.
+        number; a caller that passes it must keep it unique. Raises RecordRefused for a record of
+        over 1,000,000 bytes that the topic is not known to take (or over the settings'
+        message.max.bytes), and Failure where the feed can send no more. What else the topic refuses
+        is in `refused` later.
         """
         number = self.next_sequence if sequence is None else sequence
         when = time.time_ns() // 1_000_000 if event_time is None else event_time
@@ -125,6 +129,8 @@ class Feed:
     def _produce(self, record: Outgoing) -> None:
         while not self.error:
             try:
+                if len(record.headers) > 3 or record.size > PLAIN_BYTES:
+                    self._sender.check(record)
                 if self._sender.send(record):
                     return
             except Unsendable as why:

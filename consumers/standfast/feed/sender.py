@@ -5,8 +5,7 @@ So the batches are sized by the topic's limit. Where that cannot be read, or is 
 producer stops at the first refused batch (`enable.gapless.guarantee`), and a new one goes on from
 there with smaller batches. A record is refused only if it fails alone.
 
-The library may have the next batch ready when it stops. If the refused batch was the producer's
-first in its partition, the broker takes that next one, out of order.
+Over 300 lines: sending, sending again and fitting share one lock and one set of records.
 """
 
 from __future__ import annotations
@@ -14,12 +13,13 @@ from __future__ import annotations
 import itertools
 import threading
 import time
-from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import UserError
+from standfast.feed.holdback import Holdback
+from standfast.feed.outgoing import Outgoing, Unsendable
 from standfast.records import LARGEST_RECORD
 
 if TYPE_CHECKING:
@@ -32,35 +32,12 @@ AGAIN_SECONDS = 0.2  # what the client library gave back is sent again after so 
 SETTLE_SECONDS = 10.0  # how long a stopped producer may take to answer for what is in flight
 ASK_SECONDS = 2.0  # for the brokers to tell the topic's limit
 STALE_SECONDS = 10.0  # a limit that is older is read again before it refuses a record
-BATCH_BYTES, QUEUE_KBYTES = 1_000_000, 1_048_576  # librdkafka's defaults
+# librdkafka's defaults
+BATCH_BYTES, RECORD_BYTES, QUEUE_KBYTES, QUEUE_RECORDS = 1_000_000, 1_000_000, 1_048_576, 100_000
 
 # Both are said of a whole batch, whichever of its records is at fault.
 TOO_LARGE, INVALID = ("MSG_SIZE_TOO_LARGE", "RECORD_LIST_TOO_LARGE"), "INVALID_RECORD"
 PURGED = ("_PURGE_QUEUE", "_PURGE_INFLIGHT")  # of the records behind a failed batch
-
-
-@dataclass(slots=True)
-class Outgoing:
-    """A record. `tag` is the caller's own; `options` are further arguments of `produce`."""
-
-    tag: Any
-    key: bytes | None
-    value: bytes | None
-    headers: Sequence[tuple[str, str | bytes | None]]
-    options: Mapping[str, Any] | None = None
-
-    @property
-    def size(self) -> int:
-        """The bytes of key and value: less than the record takes in an uncompressed batch."""
-        return len(self.key or b"") + len(self.value or b"")
-
-
-class Unsendable(Exception):
-    """Why a record can never be sent. `large`: a smaller one could."""
-
-    def __init__(self, why: str, large: bool = True) -> None:
-        super().__init__(why)
-        self.large = large
 
 
 def topic_limit(bootstrap: Sequence[str], topic: str) -> int | None:
@@ -93,13 +70,16 @@ class Sender:
         refused: Callable[[Outgoing, Unsendable], None],
     ) -> None:
         """Each record ends in one call of `acknowledged` or `refused`, from `serve` or `resend`.
-        Waits up to ASK_SECONDS for the topic's limit. Raises UserError for wrong settings.
+        Does not wait for the brokers. Raises UserError for wrong settings.
         """
         self.topic, self._bootstrap = topic, bootstrap
         self._acknowledged, self._refused = acknowledged, refused
         # The library would wait for ever for room for a record that is larger than its queue.
         queue = _number(settings, "queue.buffering.max.kbytes", QUEUE_KBYTES) * 1024
         self._settings = {"message.max.bytes": str(min(LARGEST_RECORD, queue)), **settings}
+        self._largest = _number(self._settings, "message.max.bytes", 0)
+        self._sure = _number(settings, "message.max.bytes", RECORD_BYTES)  # see `check`
+        self._room = _number(settings, "queue.buffering.max.messages", QUEUE_RECORDS), queue
         if settings.get("enable.idempotence") == "true":
             self._settings["enable.gapless.guarantee"] = "true"
             clients.log("kafka").addFilter(_no_notice)
@@ -108,7 +88,7 @@ class Sender:
         self._batch_bytes = _number(settings, "batch.size", BATCH_BYTES)
         self._narrowed: int | None = None  # the batch size while an invalid record is looked for
         self._limit: int | None = None
-        self._asked_at = 0.0
+        self._asked_at = -STALE_SECONDS
         self.trouble = ""  # the last error after which records were sent again
         self._tickets = itertools.count()  # the order of the records
         self._flying: dict[int, Outgoing] = {}  # in the client library
@@ -117,8 +97,32 @@ class Sender:
         self._again_at = self._settled_at = 0.0
         self._broken = False  # the producer has stopped
         self._lock = threading.Lock()  # held while a record is handed to the producer
-        self._ask()
+        self._held = Holdback(settings.get("partitioner", "consistent_random"))
         self._producer = self._new_producer()
+        self._partitions = 0  # as `_survey` found it
+        # Not before the first record: asking for a topic may create it.
+        self._surveying = threading.Thread()
+
+    def check(self, record: Outgoing) -> None:
+        """Raise Unsendable for a record over the settings' message.max.bytes (by default
+        librdkafka's), unless the topic is known to take it. May wait for the topic's limit.
+        """
+        size = record.batch_size
+        if size <= self._sure:
+            return
+        self._check_largest(size)
+        with self._lock:
+            self._start_survey()
+            survey = self._surveying
+        survey.join()
+        if size > (self._limit or 0):
+            self._refresh_limit()
+        if self._limit is None:
+            why = f"max.message.bytes of {self.topic} cannot be read"
+            remedy = "grant DescribeConfigs (make deploy), or set the producer's message.max.bytes"
+            raise Unsendable(f"Message size too large: over {self._sure}, and {why}; {remedy}")
+        if size > self._limit:
+            raise self._too_large()
 
     def send(self, record: Outgoing) -> bool:
         """Hand over a record. Returns False if it cannot be taken yet. Raises Unsendable."""
@@ -126,7 +130,15 @@ class Sender:
             # Records to be sent again go first, or later records would overtake them.
             if self._again or self._broken:
                 return False
-            return self._hand_over(next(self._tickets), record)
+            held, (records, size) = self._held, self._room
+            if held.count and (0 < records <= held.count + self.flying or held.size >= size):
+                return False
+            if held.passes(record) and not self._exceeds(record):
+                return self._hand_over(next(self._tickets), record)
+            self._check_largest(record.size)
+            held.add(next(self._tickets), record)
+            self._start_survey()
+            return True
 
     def enqueue(self, record: Outgoing) -> None:
         """Leave a record to `resend`, behind all others. For a caller that cannot wait for room."""
@@ -138,17 +150,23 @@ class Sender:
         return len(self._flying)
 
     def serve(self, seconds: float) -> None:
-        """Take the library's answers. A fatal error, raised once, marks the producer broken."""
+        """Take the library's answers, and send the records that waited for them."""
         from confluent_kafka import KafkaException
 
         try:
-            self._producer.poll(seconds)
-        except KafkaException as error:
+            if self._held.first and self._flying:
+                self._producer.flush(seconds)  # no linger.ms for a record that others wait for
+            else:
+                self._producer.poll(seconds)
+        except KafkaException as error:  # a fatal error is raised once
             cause = error.args[0]
             if not cause.fatal():
                 raise
             clients.log("feed").warning("a new producer is made: %s", cause.str())
             self._stopped(SETTLE_SECONDS if cause.name() == "_GAPLESS_GUARANTEE" else 0.0)
+        if self._held.due and not self._again and not self._broken:
+            with self._lock:
+                self._release()
 
     @property
     def due(self) -> bool:
@@ -166,34 +184,86 @@ class Sender:
                 self._flying.clear()
                 self._fit()
                 self._producer = self._new_producer()
+                self._held.forget()
                 self._broken = False
-            for ticket in sorted(self._again):
-                try:
-                    if not self._hand_over(ticket, self._again[ticket]):
-                        self._again_at = time.monotonic() + AGAIN_SECONDS  # the rest later
-                        return
-                except Unsendable as why:
-                    self._refused(self._again[ticket], why)
-                del self._again[ticket]
+            self._held.put_back(self._again)
+            self._again = {}
+            self._release()
+
+    def _release(self) -> None:
+        if self._held.count:
+            self._start_survey()
+        if self._partitions and not self._held.partitions:
+            if self._fit_limit():
+                self._producer = self._new_producer()  # the first one has sent nothing
+            self._held.partitions = self._partitions
+            self._held.put_back({})
+        self._held.release(self._flying, self._offer)
+
+    def _offer(self, ticket: int, record: Outgoing) -> bool:
+        try:
+            if self._exceeds(record):
+                self._refresh_limit()
+            if self._exceeds(record):
+                raise self._too_large()
+            return self._hand_over(ticket, record)
+        except Unsendable as why:
+            self._refused(record, why)
+            return True
+
+    def _start_survey(self) -> None:
+        if not self._partitions and not self._surveying.is_alive():
+            self._surveying = threading.Thread(target=self._survey, name="survey", daemon=True)
+            self._surveying.start()
+
+    def _survey(self) -> None:
+        """Ask once for the topic's partitions and its limit."""
+        from confluent_kafka import KafkaException
+
+        try:
+            found = self._producer.list_topics(self.topic, ASK_SECONDS).topics[self.topic]
+            if found.error:
+                raise KafkaException(found.error)
+        except KafkaException as error:
+            if (trouble := error.args[0].str()) != self.trouble:
+                self.trouble = trouble
+                clients.log("feed").warning("records wait for %s: %s", self.topic, trouble)
+            time.sleep(AGAIN_SECONDS)
+            return
+        self._ask()
+        self._partitions = len(found.partitions)
 
     def _new_producer(self) -> Producer:
         size = min(self._batch_bytes, self._narrowed or self._batch_bytes)
         return clients.producer(self._settings, self._bootstrap, batch_size=size)
 
     def _ask(self) -> None:
-        self._limit, self._asked_at = topic_limit(self._bootstrap, self.topic), time.monotonic()
-        self._batch_bytes = min(self._batch_bytes, max(1, self._limit or self._batch_bytes))
+        self._limit = topic_limit(self._bootstrap, self.topic) or self._limit
+        self._asked_at = time.monotonic()
+
+    def _refresh_limit(self) -> None:
+        """Read a stale limit again: it may have been raised."""
+        if time.monotonic() - self._asked_at > STALE_SECONDS:
+            self._ask()
+
+    def _fit_limit(self) -> bool:
+        """Size the batches by the topic's limit. Returns whether they got smaller."""
+        before = self._batch_bytes
+        self._batch_bytes = min(before, max(1, self._limit or before))
+        return self._batch_bytes < before
+
+    def _check_largest(self, size: int) -> None:
+        if size > self._largest:
+            raise self._beyond_producer()
+
+    def _beyond_producer(self) -> Unsendable:
+        why = f"Message size too large for this producer: its message.max.bytes is {self._largest}"
+        return Unsendable(why)
 
     def _exceeds(self, record: Outgoing) -> bool:
         return self._limit is not None and not self._compressed and record.size > self._limit
 
     def _hand_over(self, ticket: int, record: Outgoing) -> bool:
-        if self._exceeds(record):
-            if time.monotonic() - self._asked_at > STALE_SECONDS:
-                self._limit = topic_limit(self._bootstrap, self.topic)  # it may have been raised
-                self._asked_at = time.monotonic()
-            if self._exceeds(record):
-                raise self._too_large()
         # Noted first: the other thread may have its acknowledgement before produce() returns.
         self._flying[ticket] = record
         try:
@@ -222,9 +292,7 @@ class Sender:
         if not isinstance(error, KafkaException):
             raise error
         if error.args[0].name() in TOO_LARGE:
-            most = self._settings["message.max.bytes"]
-            why = f"Message size too large for this producer: its message.max.bytes is {most}"
-            raise Unsendable(why) from error
+            raise self._beyond_producer() from error
         if error.args[0].name() != "_FATAL":
             self.trouble = error.args[0].str()
 
@@ -259,6 +327,7 @@ class Sender:
         before, self._narrowed = min(self._batch_bytes, self._narrowed or self._batch_bytes), None
         if any(large for _, large in batches):
             self._ask()
+            self._fit_limit()
         for (_, large), tickets in batches.items():
             size = sum(self._again[ticket].size for ticket in tickets)
             # The library adds nothing to a record that fills a batch.

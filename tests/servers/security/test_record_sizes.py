@@ -29,6 +29,7 @@ from standfast import clients
 from standfast.collect.dead_letters import DeadLetters
 from standfast.feed import Feed, RecordRefused, sender
 from standfast.feed.ledger import read_ledger
+from standfast.feed.outgoing import Outgoing
 from standfast.ranges import Ranges
 from standfast.records import SEQUENCE_HEADER
 from tasks.audit.into import IntoTopic
@@ -94,7 +95,7 @@ def test_batches_fit_a_limit_that_can_be_read(secured: Cluster, tmp_path: Path) 
     with topic.feed(ledger=tmp_path / "l") as feed:
         backlog(feed, 1000)
         with pytest.raises(RecordRefused, match=rf"max.message.bytes of {topic.name} \(65536\)"):
-            feed.send(b"k", bytes(SMALL + 1))
+            feed.send(b"k", bytes(LARGE))
     assert topic.numbers() == list(range(1, 1001))
     assert read_ledger(tmp_path / "l").once == Ranges([(1, 1000)]), "nothing was sent again"
 
@@ -108,6 +109,8 @@ def test_without_the_right_to_read_the_limit_only_what_fails_alone_is_refused(
     feed = topic.feed()
     backlog(feed, 2000)
     feed.send(b"1", bytes(5 * SMALL))
+    with pytest.raises(RecordRefused, match="cannot be read; grant DescribeConfigs"):
+        feed.send(b"1", bytes(LARGE))
     backlog(feed, 999)
     assert feed.close() == feed.refused.ranges() == Ranges.of([2001])
     assert topic.numbers() == [*range(1, 2001), *range(2002, 3001)]
@@ -127,13 +130,38 @@ def test_a_limit_that_changes_under_a_feed_is_followed(
     assert topic.numbers() == list(range(1, 2002))
 
 
-@pytest.mark.parametrize("who", ["operator", "feed"])
-def test_a_record_of_over_a_megabyte_goes_into_a_topic_that_takes_it(
+@pytest.mark.parametrize("who", ["feed", "billing", "collector"])
+def test_a_writer_may_read_the_limit_of_its_topic(
     secured: Cluster, become: Callable[[str], None], who: str
 ) -> None:
+    become(who)
+    topic = "trades.dead-letter" if who == "collector" else "trades"
+    assert sender.topic_limit(secured.bootstrap.split(","), topic)
+
+
+def test_a_small_first_batch_with_an_invalid_record_is_not_overtaken(secured: Cluster) -> None:
+    topic = Topic(secured, LARGE, **{"cleanup.policy": "compact"})
+    pairs = clients.default_settings("producer") | {"batch.num.messages": "2"}
+    acknowledged: list[int] = []
+    it = sender.Sender(
+        pairs, topic.brokers, topic.name, lambda sent, _: acknowledged.append(sent.tag), print
+    )
+    for n in range(20):
+        headers = [(SEQUENCE_HEADER, b"%d" % n)]
+        it.enqueue(Outgoing(n, None if n == 1 else b"k", b"v", headers, {"partition": 0}))
+
+    def done() -> bool:
+        if it.due:
+            it.resend()
+        it.serve(0.1)
+        return len(acknowledged) == 19
+
+    wait_until(done, PATIENCE, "the records", every=0.01)
+    assert topic.numbers() == [0, *range(2, 20)]
+
+
+def test_a_record_of_over_a_megabyte_goes_into_a_topic_that_takes_it(secured: Cluster) -> None:
     topic = Topic(secured, LARGE)
-    if who == "feed":
-        become(who)
     with topic.feed() as feed:
         feed.send(b"k", bytes(1_500_000))
     assert [len(message.value() or b"") for message in topic.log()] == [1_500_000]

@@ -5,6 +5,7 @@ import os
 import signal
 import threading
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +15,9 @@ from confluent_kafka import KafkaError, KafkaException
 from standfast import clients
 from standfast.__main__ import main
 from standfast.errors import Failure, UserError
-from standfast.feed import Feed, RecordRefused
+from standfast.feed import Feed, RecordRefused, sender
 from standfast.feed import command as feedcommand
+from standfast.feed.holdback import Holdback
 from standfast.feed.ledger import LedgerWriter, read_ledger
 from standfast.ranges import Ranges
 from tests.unit.kafka_base import Kafka, fatal, until
@@ -51,6 +53,14 @@ def full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "fdatasync", fdatasync)
 
 
+@pytest.fixture
+def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Every record goes straight to the library, as after each partition's first."""
+    release = Holdback.release
+    monkeypatch.setattr(Holdback, "passes", lambda held, _: not held.count)
+    monkeypatch.setattr(Holdback, "release", lambda h, *of: (h._open.add(0), release(h, *of)))
+
+
 def feed(broker: Kafka, path: Path, **more: Any) -> Feed:
     return Feed([broker.bootstrap], "trades", ledger=path / "l", **{"drain": 20, **more})
 
@@ -77,6 +87,7 @@ def test_all_acknowledged_is_all_in_the_ledger(broker: Kafka, tmp_path: Path) ->
     assert numbers(broker) == list(range(1, 501))
 
 
+@pytest.mark.usefixtures("at_once")
 def test_what_is_not_acknowledged_ends_in_a_failure_that_names_it(
     broker: Kafka, tmp_path: Path
 ) -> None:
@@ -134,6 +145,7 @@ def test_whatever_ends_the_thread_of_the_acknowledgements_ends_the_feed(
     assert f.close() == Ranges([(1, 1)])
 
 
+@pytest.mark.usefixtures("at_once")
 def test_what_the_library_gives_back_is_sent_again_before_what_follows_it(
     broker: Kafka, tmp_path: Path
 ) -> None:
@@ -170,6 +182,7 @@ def test_a_topic_that_a_starting_broker_denied_is_written_soon_after(broker: Kaf
     assert f.acknowledged == 2
 
 
+@pytest.mark.usefixtures("at_once")
 def test_after_a_fatal_error_a_new_producer_sends_what_waited_in_its_order(
     broker: Kafka, tmp_path: Path
 ) -> None:
@@ -181,6 +194,7 @@ def test_after_a_fatal_error_a_new_producer_sends_what_waited_in_its_order(
     assert numbers(broker) == [1, 2, 3, 4]
 
 
+@pytest.mark.usefixtures("at_once")
 def test_after_a_fatal_error_what_was_under_way_is_sent_again(
     broker: Kafka, tmp_path: Path
 ) -> None:
@@ -194,6 +208,7 @@ def test_after_a_fatal_error_what_was_under_way_is_sent_again(
     assert not read_ledger(tmp_path / "l").once
 
 
+@pytest.mark.usefixtures("at_once")
 def test_an_acknowledgement_that_overtakes_the_call_of_the_library_is_an_answer(
     broker: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,6 +244,35 @@ def test_a_record_that_can_never_be_sent_is_named_and_the_others_go_on(
     assert read_ledger(tmp_path / "l").acknowledged == Ranges([(1, 1), (3, 3)])
 
 
+@pytest.mark.parametrize(
+    ("limit", "says"),
+    [(None, "cannot be read; grant"), (1_048_588, r"of trades \(1048588\)"), (2**21, "")],
+)
+def test_send_raises_for_over_a_megabyte_unless_the_topic_is_known_to_take_it(
+    broker: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: int | None, says: str
+) -> None:
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: limit)
+    with feed(broker, tmp_path) as f:
+        with pytest.raises(RecordRefused, match=says) if says else nullcontext():
+            f.send(b"k", bytes(2**20))
+        f.send(b"k", b"v")
+    assert f.acknowledged == (1 if says else 2)
+
+
+def test_a_feed_starts_and_takes_records_before_the_brokers_answer(
+    broker: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answer = threading.Event()
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: answer.wait(20) and 1000)
+    f = feed(broker, tmp_path)
+    for size in (1, 2000, 1):
+        f.send(b"k", bytes(size))
+    assert f._sender._limit is None
+    answer.set()
+    assert f.close() == f.refused.ranges() == Ranges.of([2])
+    assert numbers(broker) == [1, 3]
+
+
 def test_what_the_brokers_refuse_for_good_is_told_from_what_a_resume_would_send(
     broker: Kafka, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -247,6 +291,7 @@ def test_a_full_queue_sets_the_pace(broker: Kafka, tmp_path: Path) -> None:
     assert f.acknowledged == 20
 
 
+@pytest.mark.usefixtures("at_once")
 def test_a_full_queue_can_be_left_by_a_stop(broker: Kafka, tmp_path: Path) -> None:
     settings = {**FOURS, "queue.buffering.max.messages": "1"}
     f = feed(broker, tmp_path, settings=settings, stop=lambda: True)

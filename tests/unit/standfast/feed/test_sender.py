@@ -9,7 +9,8 @@ from confluent_kafka import KafkaError
 
 from standfast.errors import UserError
 from standfast.feed import sender
-from standfast.feed.sender import Outgoing, Sender, Unsendable
+from standfast.feed.outgoing import Outgoing, Unsendable
+from standfast.feed.sender import Sender
 from tests.unit.kafka_base import Kafka, until
 
 IDEMPOTENT = {
@@ -53,14 +54,39 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sender, "AGAIN_SECONDS", 0.0)
 
 
-def test_a_refused_batch_goes_again_in_smaller_ones_and_each_record_arrives_once() -> None:
-    it = Sending(FOURS)
-    it.kafka.refuse(KafkaError.MSG_SIZE_TOO_LARGE)
+def test_a_refused_batch_goes_again_in_smaller_ones_and_nothing_overtakes_it() -> None:
+    # This broker checks no sequence. Behind five records the library has no batch ready.
+    it = Sending({**IDEMPOTENT, "batch.num.messages": "5", "linger.ms": "500"})
+    it.kafka.refuse(0, KafkaError.MSG_SIZE_TOO_LARGE)
     it.send(*range(12))
     until(lambda: it.turn() == 12, "all answers")
-    assert (it.refused, sorted(it.log())) == ([], list(range(12)))  # one batch may overtake
+    assert (it.refused, it.log()) == ([], list(range(12)))
     assert it.sender._batch_bytes == sender.BATCH_BYTES // 2
     assert it.sender._settings["enable.gapless.guarantee"] == "true"
+
+
+def test_a_producers_first_batch_in_a_partition_is_one_record() -> None:
+    """So a refusal, which the broker does not remember, leaves nothing to be overtaken."""
+    it = Sending({**FOURS, "linger.ms": "20"})
+    it.kafka.refuse(*[KafkaError.MSG_SIZE_TOO_LARGE] * 2)
+    it.send(*range(12))
+    until(lambda: it.turn() == 12, "all answers")
+    assert (it.refused, it.log()) == ([0, 1], list(range(2, 12)))
+
+
+def test_so_is_that_of_the_producer_that_replaces_it() -> None:
+    it = Sending({**IDEMPOTENT, "linger.ms": "500"})
+    it.kafka.refuse(0, *[KafkaError.MSG_SIZE_TOO_LARGE] * 2)
+    it.send(*range(8))
+    until(lambda: it.turn() == 8, "all answers")
+    assert (it.refused, it.log()) == ([1], [0, *range(2, 8)])
+
+
+def test_without_a_broker_records_wait_up_to_the_size_of_the_queue() -> None:
+    for limit in ({"queue.buffering.max.messages": "2"}, {"queue.buffering.max.kbytes": "4"}):
+        it = Sender({**IDEMPOTENT, **limit}, ["127.0.0.1:1"], "trades", print, print)
+        taken = [it.send(Outgoing(n, None, bytes(2048), [])) for n in range(3)]
+        assert (taken, it.flying) == ([True, True, False], 0)
 
 
 def test_a_record_that_fails_alone_is_refused_and_the_batches_stay() -> None:
@@ -78,22 +104,21 @@ def test_after_a_refused_batch_what_is_in_flight_elsewhere_is_waited_for() -> No
     it.sender._flying[-1] = Outgoing(-1, None, None, [])  # at a broker that is slow to answer
     it.send(*range(4))
     it.sender.resend()
-    until(lambda: it.sender.serve(0.01) or it.sender.flying == 1, "the refusal")
+    until(lambda: it.sender.serve(0.01) or it.sender._again, "the refusal")
     assert not it.sender.due
     del it.sender._flying[-1]
     assert it.sender.due
 
 
-def test_a_known_limit_sizes_the_batches_and_refuses_at_once(
+def test_a_known_limit_sizes_the_batches_and_refuses_without_a_request(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(sender, "topic_limit", lambda *_: 65_536)
-    large = Outgoing(0, None, bytes(65_537), [])
-    it = Sending(FOURS)
-    assert it.sender._batch_bytes == 65_536
-    with pytest.raises(Unsendable, match=r"max.message.bytes of trades \(65536\)"):
-        it.sender.send(large)
-    assert Sending({**FOURS, "compression.type": "lz4"}).sender.send(large)
+    plain, packed = Sending(FOURS), Sending({**FOURS, "compression.type": "lz4"})
+    for it in (plain, packed):
+        it.send(0, size=65_537)
+        until(it.turn, "the answer")
+    assert (plain.refused, packed.refused, plain.sender._batch_bytes) == ([0], [], 65_536)
 
 
 def test_a_record_that_is_larger_than_the_queue_is_refused_and_does_not_wait_for_room() -> None:

@@ -109,7 +109,7 @@ class FakeProducer:
             raise BufferError
         error = failure(KafkaError.INVALID_RECORD) if (value or b"").startswith(b"bad") else None
         answer = more.pop("on_delivery")
-        self.answers.append(lambda: answer(error, None))
+        self.answers.append(lambda: answer(error, Message(topic, more.get("partition", 0))))
         self.taken.append({"topic": topic, "value": value, "key": key, **more})
 
     def poll(self, seconds: float) -> None:
@@ -118,6 +118,11 @@ class FakeProducer:
         answers, self.answers = self.answers, []
         for answer in answers:
             answer()
+
+    flush = poll
+
+    def list_topics(self, topic: str, timeout: float) -> Any:
+        return SimpleNamespace(topics={topic: SimpleNamespace(error=None, partitions=[0, 1])})
 
 
 class Made:
@@ -360,10 +365,13 @@ def test_a_full_queue_waits_for_room(made: Made) -> None:
     producer = made.producer
     producer.room = 2
     with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(replayinto.BOUNDED, "queue.buffering.max.messages", "2")
         target = IntoTopic(lab(), "copies", same=True)
-        patch.setattr(target, "_serve", lambda seconds: producer.poll(0) if seconds else None)
+        serve = target._serve
+        patch.setattr(target, "_serve", lambda seconds: serve(0) if seconds else None)
         for offset in range(10):
             target.write(record(0, offset, NOON))
+            assert offset + 1 - target.written <= 3
         target.finish()
     assert (len(producer.taken), target.written) == (10, 10)
 
