@@ -27,11 +27,50 @@ consumers/standfast/feed/sender.py:
       text: max(1, before // 2)
       becomes: before
     - why: Batches fit the topic's limit.
-      text: min(self._batch_bytes, max(1, self._limit or self._batch_bytes))
-      becomes: self._batch_bytes
+      text: min(before, max(1, self._limit or before))
+      becomes: before
     - why: What is in flight to another broker is waited for, and not stored twice.
       text: and not settling
       becomes: ''
     - why: A record that may fit once it is compressed is left to the broker.
       text: and not self._compressed
       becomes: ''
+    - why: What waits for a first acknowledgement is bounded.
+      text: if held.count and (0 < records
+      becomes: if False and (0 < records
+    - why: A new producer starts each partition with one record.
+      text: self._held.forget()
+      becomes: pass
+    - why: A record of over a megabyte is refused by send unless the topic takes it.
+      text: if size > self._limit
+      becomes: if False
+
+consumers/standfast/feed/holdback.py:
+  tests: [standfast/feed/test_holdback]
+  without:
+    - why: Nothing follows a partition's first record before it is acknowledged.
+      text: and partition not in self.first
+      becomes: ''
+    - why: No record passes one that waits in its partition.
+      text: and partition not in self._waiting
+      becomes: ''
+    - why: A first record that failed does not count as acknowledged.
+      text: if ticket not in records}
+      becomes: '}'
+
+consumers/standfast/collect/config.py:
+  tests: [cluster/files/test_sink_keys]
+  without:
+    - why: An authority alone verifies the server.
+      text: '"verify-full" if authority else ""'
+      becomes: '""'
+    - why: A collector takes whatever a topic may hold.
+      text: 'max_record_bytes: int = LARGEST_RECORD'
+      becomes: 'max_record_bytes: int = 1_048_588'
+
+cluster/inventory/check_references.py:
+  tests: [cluster/files/test_sink_keys]
+  without:
+    - why: A sink's authority is never ignored, and never missing where it verifies.
+      text: if sink.sslmode and sink.sslmode.startswith
+      becomes: if False and sink.sslmode.startswith

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, TopicPartition
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from standfast.collect import collector as collect
 from standfast.collect import standstill
@@ -81,6 +81,14 @@ def test_a_header_name_that_is_no_text_makes_a_dead_letter_and_an_alarm(
     reason = dict(letter.headers() or [])["standfast-dead-reason"]
     assert reason.startswith(b"its headers cannot be read")
     assert "alarm dead-letters: 50 records of c went to dead" in capsys.readouterr().err
+
+
+def test_a_record_of_over_a_megabyte_is_stored(kafka: Kafka, collector: Run) -> None:
+    producer = Producer({"bootstrap.servers": kafka.bootstrap, "message.max.bytes": 2_000_000})
+    producer.produce("trades", bytes(1_500_000))
+    assert producer.flush(20) == 0
+    collector.until(lambda: collector.keeper.counts["new"] == 1)
+    assert collector.rows("SELECT length(value) FROM records") == [(1_500_000,)]
 
 
 def test_a_record_too_large_for_the_dead_letters_goes_there_without_its_value(
