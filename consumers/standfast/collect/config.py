@@ -24,7 +24,7 @@ REQUIRED = ("name", "group", "instance", "topics", "dead_letter", "bootstrap")  
 class SinkConfig:
     """Where records are kept. `kind` is "sqlite", which has a `path`, or "postgresql", which has
     all else. `passfile` is libpq's file of passwords, `sslmode` is libpq's too, and
-    `authority` has the certificates that the server's is verified with.
+    `sslrootcert` has the certificates that the server's is verified with.
     """
 
     kind: str
@@ -35,14 +35,14 @@ class SinkConfig:
     user: str = ""
     passfile: Path | None = None
     sslmode: str = ""
-    authority: Path | None = None
+    sslrootcert: Path | None = None
 
     @property
     def connect(self) -> dict[str, object]:
         """libpq's connection parameters."""
         place = {"host": self.host, "port": self.port, "dbname": self.database, "user": self.user}
         place |= {"passfile": str(self.passfile)} if self.passfile else {}
-        return place | tls(self.sslmode, self.authority)
+        return place | tls(self.sslmode, self.sslrootcert)
 
 
 def tls(sslmode: str | None, authority: Path | None) -> dict[str, str]:
@@ -97,8 +97,8 @@ def load(path: Path) -> Config:
         raise UserError(f"{path}: sink.kind", what)
     if sink.passfile:
         sink.passfile = path.parent / sink.passfile
-    if sink.authority:
-        sink.authority = path.parent / sink.authority
+    if sink.sslrootcert:
+        sink.sslrootcert = path.parent / sink.sslrootcert
     wanted = {name: getattr(config, name) for name in REQUIRED}
     if sink.kind == "postgresql":
         wanted |= {f"sink.{name}": getattr(sink, name) for name in ("host", "database", "user")}
