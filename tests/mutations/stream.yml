@@ -36,8 +36,8 @@ consumers/standfast/feed/sender.py:
       text: and not self._compressed
       becomes: ''
     - why: What waits for a first acknowledgement is bounded.
-      text: if held.count and (0 < records
-      becomes: if False and (0 < records
+      text: if held.count and self._full()
+      becomes: if False
     - why: A new producer starts each partition with one record.
       text: self._held.forget()
       becomes: pass

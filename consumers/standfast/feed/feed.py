@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
 SYNC_RECORDS = 5_000  # … or of so many
-PLAIN_BYTES = 900_000  # a smaller record with only the feed's three headers needs no check
+PLAIN_BYTES = 900_000  # a smaller record with only the feed's headers needs no check
 
 
 class RecordRefused(Failure):
@@ -119,17 +119,18 @@ class Feed:
             (SEQUENCE_HEADER, b"%d" % number),
             (EVENT_TIME_HEADER, b"%d" % when),
         ]
-        self._produce(Outgoing(number, key, value, carried))
+        record = Outgoing(number, key, value, carried)
+        self._produce(record, bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES)
         self.next_sequence = number + 1
         self.sent += 1
         self.pauses.sent()
         self._sent.add(number)
         return number
 
-    def _produce(self, record: Outgoing) -> None:
+    def _produce(self, record: Outgoing, check: bool) -> None:
         while not self.error:
             try:
-                if len(record.headers) > 3 or record.size > PLAIN_BYTES:
+                if check:
                     self._sender.check(record)
                 if self._sender.send(record):
                     return

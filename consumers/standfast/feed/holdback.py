@@ -32,6 +32,7 @@ class Holdback:
         self._hash: Callable[[bytes, int], int] | None = getattr(confluent_kafka, name, None)
         self.partitions = 0  # of the topic; until it is known, every record waits
         self.count = self.size = 0  # of the waiting records, and their bytes
+        self.all_pass = False  # a shortcut of `passes`: nothing waits, and every partition is open
         self.first: dict[int, int] = {}  # by partition: the ticket of the one record in flight
         self._waiting: dict[int, deque[tuple[int, Outgoing]]] = {}
         self._open: set[int] = set()
@@ -39,15 +40,13 @@ class Holdback:
 
     def passes(self, record: Outgoing) -> bool:
         """Whether the record need not wait."""
-        if not self.count and 0 < self.partitions <= len(self._open) - (ANY in self._open):
-            return True
         partition = self._partition(record)
         return partition in self._open and partition not in self._waiting
 
     def add(self, ticket: int, record: Outgoing) -> None:
         """Let a record wait behind the others of its partition."""
         self._waiting.setdefault(self._partition(record), deque()).append((ticket, record))
-        self.count, self.size = self.count + 1, self.size + record.size
+        self.count, self.size, self.all_pass = self.count + 1, self.size + record.size, False
 
     def put_back(self, records: dict[int, Outgoing]) -> None:
         """Add records that were not stored, and sort all that wait by partition and ticket."""
@@ -60,6 +59,7 @@ class Holdback:
     def forget(self) -> None:
         """Start each partition with a single record again, as a new producer must."""
         self.first, self._open, self._since = {}, set(), time.monotonic()
+        self.all_pass = False
 
     @property
     def due(self) -> bool:
@@ -83,6 +83,7 @@ class Holdback:
                     self.first[partition] = ticket
             if not queue:
                 del self._waiting[partition]
+        self.all_pass = not self.count and 0 < self.partitions <= len(self._open - {ANY})
 
     def _partition(self, record: Outgoing) -> int:
         if record.options and "partition" in record.options:

@@ -130,10 +130,10 @@ class Sender:
             # Records to be sent again go first, or later records would overtake them.
             if self._again or self._broken:
                 return False
-            held, (records, size) = self._held, self._room
-            if held.count and (0 < records <= held.count + self.flying or held.size >= size):
+            held = self._held
+            if held.count and self._full():
                 return False
-            if held.passes(record) and not self._exceeds(record):
+            if (held.all_pass or held.passes(record)) and not self._exceeds(record):
                 return self._hand_over(next(self._tickets), record)
             self._check_largest(record.size)
             held.add(next(self._tickets), record)
@@ -189,6 +189,11 @@ class Sender:
             self._held.put_back(self._again)
             self._again = {}
             self._release()
+
+    def _full(self) -> bool:
+        """Whether the held records take the room of the library's queue."""
+        records, size = self._room
+        return 0 < records <= self._held.count + self.flying or self._held.size >= size
 
     def _release(self) -> None:
         if self._held.count:
@@ -261,7 +266,8 @@ class Sender:
         return Unsendable(why)
 
     def _exceeds(self, record: Outgoing) -> bool:
-        return self._limit is not None and not self._compressed and record.size > self._limit
+        size = len(record.key or b"") + len(record.value or b"")  # inline: once for every record
+        return self._limit is not None and not self._compressed and size > self._limit
 
     def _hand_over(self, ticket: int, record: Outgoing) -> bool:
         # Noted first: the other thread may have its acknowledgement before produce() returns.

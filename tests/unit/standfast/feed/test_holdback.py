@@ -51,11 +51,11 @@ def test_a_partition_starts_anew_before_a_broker_forgets_the_producer(monkeypatc
     held = waiting(0, 1)
     release(held, [])
     release(held, [])
-    assert held.passes(to(0)) and not held.due
+    assert held.all_pass and not held.due
     monkeypatch.setattr(holdback, "TRUST_SECONDS", -1.0)
     assert held.due
     release(held, [])
-    assert not held.passes(to(0))
+    assert not (held.all_pass or held.passes(to(0)))
 
 
 @pytest.mark.parametrize("name", ["murmur2_random", "murmur2", "consistent_random", "fnv1a"])
