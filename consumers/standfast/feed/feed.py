@@ -122,8 +122,9 @@ class Feed:
         record = Outgoing(number, key, value, carried)
         self._produce(record, bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES)
         self.next_sequence = number + 1
+        if not self.sent:
+            self.pauses.sent()
         self.sent += 1
-        self.pauses.sent()
         self._sent.add(number)
         return number
 
@@ -163,7 +164,9 @@ class Feed:
 
     def _delivered(self, record: Outgoing, message: Any) -> None:
         number, now = record.tag, time.time_ns() // 1_000_000
-        latency = message.latency() * 1000.0
+        latency = 1000.0 * (
+            time.monotonic() - record.held_at if record.held_at else message.latency()
+        )
         partition, offset = message.partition(), message.offset()
         self.pauses.acknowledged(partition, latency)
         self._numbers.append(number)
@@ -213,8 +216,9 @@ class Feed:
         if self._writer is not None and not self.error:
             self._writer.add(self._lines)
             self._writer.sync()
+        add = (self.unnoted if self.error else self._confirmed).add
         for number in self._numbers:
-            (self.unnoted if self.error else self._confirmed).add(number)
+            add(number)
         self.acknowledged += 0 if self.error else len(self._numbers)
         self._answered += len(self._numbers)
         self._lines, self._numbers = [], []

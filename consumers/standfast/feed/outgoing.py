@@ -20,6 +20,7 @@ class Outgoing:
     value: bytes | None
     headers: Sequence[tuple[str, str | bytes | None]]
     options: Mapping[str, Any] | None = None
+    held_at: float = 0.0  # time.monotonic() when it first had to wait outside the library
 
     @property
     def size(self) -> int:

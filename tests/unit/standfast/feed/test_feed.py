@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
@@ -268,9 +269,11 @@ def test_a_feed_starts_and_takes_records_before_the_brokers_answer(
     for size in (1, 2000, 1):
         f.send(b"k", bytes(size))
     assert f._sender._limit is None
+    time.sleep(0.1)
     answer.set()
     assert f.close() == f.refused.ranges() == Ranges.of([2])
     assert numbers(broker) == [1, 3]
+    assert f.pauses.percentile(0.5) >= 100, "the wait counts as latency"
 
 
 def test_what_the_brokers_refuse_for_good_is_told_from_what_a_resume_would_send(
