@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from cluster.files.render import FileSet
 from cluster.health import servers as health
@@ -119,6 +119,7 @@ def unsettled(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
     """Return what the new machines still lack, or "". A last stand counts unless it waits for a
     machine that is left out.
     """
+    cluster = replace(cluster, without=cluster.without.union(losses.removed(cluster, seen)))
     dead = cluster.dead_brokers
     found = [
         *(found for name in names for found in gates.asked(seen, name)),

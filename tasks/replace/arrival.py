@@ -47,8 +47,8 @@ def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str
         unfit = listed(sorted({result["machine"] for result in wrong}))
         connect.die(f"replace: {unfit} is not fit, and nothing was deployed there\n"
                     f"next: mend that; then {again}")  # fmt: skip
-    sizes = tasks.all_of(connect.each(cluster.present, partial(_size, cluster)))
-    for name in names:
+    sizes, _ = tasks.split(connect.each(cluster.present, partial(_size, cluster)))
+    for name in filter(sizes.__contains__, names):
         section = cluster.hosts if name in cluster.hosts else cluster.witnesses
         others = (size for n, size in sizes.items() if n in section and n not in names)
         if said := decide.smaller(sizes[name], others):
