@@ -38,7 +38,8 @@ from roles import before
 from tasks import lock
 import paramiko
 lock.BEAT = 0.05
-paramiko.Channel.sendall = lambda *_: print("lives", flush=True)
+send = paramiko.Channel.sendall
+paramiko.Channel.sendall = lambda *words: print("lives", flush=True) or {}
 before.lock_others_out()
 """
 MADE = (".*", "build", "journal", "tests", "docs")  # what the commands need not
@@ -96,13 +97,14 @@ def test_who_comes_second_is_told_who_is_at_work(checkouts: tuple[Path, Path]) -
         after.communicate(timeout=100)
 
 
-def test_a_deploy_keeps_its_lock_while_it_waits_for_an_answer(checkouts: tuple[Path, Path]) -> None:
+@pytest.mark.parametrize("kept", [True, False])
+def test_a_deploy_goes_on_only_if_its_lock_outlasts_the_question(kept, checkouts):
     one, _ = checkouts
-    (one / "asks.py").write_text(ASKS)
+    (one / "asks.py").write_text(ASKS.format("send(*words)" if kept else "words[0].close()"))
     pyinfra = str(Path(sys.executable).with_name("pyinfra"))
     with begun(one, pyinfra, "inventory/hosts.py", "asks.py") as deploy:
         assert deploy.stdout
         assert any("Press enter" in line for line in deploy.stdout)
         assert [deploy.stdout.readline() for _ in range(9)] == ["lives\n"] * 9
-        deploy.communicate("\n", timeout=100)
-    assert deploy.returncode == 0
+        said, _ = deploy.communicate("\n", timeout=100)
+    assert (deploy.returncode, "the lock was lost" in said) == ((0, False) if kept else (1, True))

@@ -142,6 +142,15 @@ def test_a_narrowed_voter_runs_with_the_records_voters_alone(
     assert (places.set / PROPERTIES).read_text() == SETTINGS, "the inventory's stays as it is"
 
 
+def test_a_voter_that_was_replaced_is_counted_at_its_staged_address(places: Places) -> None:
+    staged = places.set.with_name("staged")
+    staged.mkdir()
+    (staged / PROPERTIES).write_text("server.5=10.0.0.99:2888:3888\ntickTime=1\n")
+    narrow(places, replace(ALONE, voters=(2, 5)))
+    assert settings(places)["server.5"] == "10.0.0.99:2888:3888"
+    assert settings(places).get("tickTime") != "1", "nothing else that is staged goes live"
+
+
 def test_the_files_that_this_repository_renders_can_be_narrowed(
     places: Places, tmp_path: Path
 ) -> None:
