@@ -145,9 +145,9 @@ def test_a_narrowed_voter_runs_with_the_records_voters_alone(
 def test_a_voter_that_was_replaced_is_counted_at_its_staged_address(places: Places) -> None:
     staged = places.set.with_name("staged")
     staged.mkdir()
-    (staged / PROPERTIES).write_text("server.5=10.0.0.99:2888:3888\ntickTime=1\n")
-    narrow(places, replace(ALONE, voters=(2, 5)))
-    assert settings(places)["server.5"] == "10.0.0.99:2888:3888"
+    (staged / PROPERTIES).write_text("server.3=10.0.0.99:2888:3888\ntickTime=1\n")
+    narrow(places, replace(ALONE, voters=(2, 3)))
+    assert settings(places)["server.3"] == "10.0.0.99:2888:3888"
     assert settings(places).get("tickTime") != "1", "nothing else that is staged goes live"
 
 
