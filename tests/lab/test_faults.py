@@ -21,6 +21,7 @@ from cluster.files.layout import PROBE
 from cluster.model import Cluster
 from cluster.roll.commands import sh, tool
 from drills import hosts
+from drills.faults.mistakes import letters, send_poison
 from drills.faults.processes import broken
 from drills.ground import DROPIN
 from drills.hosts import unit
@@ -307,49 +308,27 @@ def test_a_sink_that_is_down_is_waited_for(cluster: Cluster, stream: Stream) -> 
 def test_a_record_that_no_sink_takes_goes_to_the_dead_letters_and_blocks_nothing(
     cluster: Cluster, stream: Stream
 ) -> None:
-    """Some bytes more than a collector stores, compressed so that the brokers take them."""
-    from confluent_kafka import Consumer, Message
-
+    """Its header's name is not UTF-8. A record of 2 MB, which the brokers take compressed, is no
+    dead letter.
+    """
     from standfast import clients
 
-    placed: list[Message] = []
-    settings = {
-        **clients.default_settings("producer"),
-        "compression.type": "gzip",
-        "message.max.bytes": "4000000",
-    }
-    producer = connect.producer(cluster, settings)
+    began, more = now(), {"compression.type": "gzip", "message.max.bytes": "4000000"}
+    errors = []
+    producer = connect.producer(cluster, {**clients.default_settings("producer"), **more})
     producer.produce(
-        stream.topic,
-        bytes(2_000_000),
-        b"poison",
-        partition=0,
-        on_delivery=lambda error, message: placed.append(message),
-    )
-    assert producer.flush(SLOW) == 0
-    assert placed[0].error() is None, placed[0].error()
-    offset = str(placed[0].offset()).encode()
+        stream.topic, bytes(2_000_000), b"large", partition=0,
+        on_delivery=lambda error, _: errors.append(error),
+    )  # fmt: skip
+    assert (producer.flush(SLOW), errors) == (0, [None])
+    send_poison(cluster, stream.topic, 0, b"poison")
     topic = next(iter(stream.collectors.values())).dead_letter
-    letters: Consumer = clients.consumer(
-        clients.default_settings("consumer"),
-        cluster.bootstrap.split(","),
-        group_id=f"test-{now()}",
-    )
-    letters.subscribe([topic])
-    reasons: list[bytes] = []
 
     def all_buried() -> bool:
-        for message in letters.consume(100, 0.5):
-            headers = dict(message.headers() or [])
-            if headers.get("standfast-dead-offset") == offset and message.error() is None:
-                reasons.append(headers["standfast-dead-reason"])
-        return len(reasons) >= len(stream.collectors)
+        return letters(cluster, topic, began).count(b"poison") >= len(stream.collectors)
 
-    try:
-        wait_until(all_buried, SLOW, f"each collector's dead letter in {topic}")
-    finally:
-        letters.close()
-    assert all(b"too large" in reason for reason in reasons), reasons
+    wait_until(all_buried, SLOW, f"each collector's dead letter in {topic}", every=1)
+    assert set(letters(cluster, topic, began)) == {b"poison"}
     stream.flows()
     stream.caught_up()
 
