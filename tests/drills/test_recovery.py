@@ -1,4 +1,7 @@
-"""Machines are destroyed under a load, and the advice of `fab status` alone brings all back."""
+"""Machines are destroyed under a load, and the advice of `fab status` alone brings all back.
+
+This file sorts before test_roll.py, which leaves another inventory staged: a replacement verifies.
+"""
 
 import os
 import time
