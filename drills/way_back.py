@@ -77,7 +77,6 @@ class Operator:
             self.say(f"{status['state']}: {self.statements[-1]}\n  next: {status['next']}")
             assert len(self.steps) <= STEPS, f"the advice loops: {self.steps}"
             self._do(status["next"].partition(";")[0])
-        connect.read_ssh_anew()  # the commands noted the new machines' keys
 
     def _advice(self) -> dict[str, Any] | None:
         """Return the first status that asks for more than patience, or None once it is full."""
@@ -106,9 +105,13 @@ class Operator:
         elif step.startswith("fab "):
             words = shlex.split(re.sub(r"FILE,.*", "none", step))[1:]
             done = fab(self.cluster.path, *words, *self._answers(words[0]), seconds=LONGEST)
+            connect.read_ssh_anew()  # it may have noted new machines' keys
             self.say(f"  ended with {done.code} after {done.seconds:.0f} s")
             handed_over = re.search(r"next: fab (restore|rescue)|--discard", done.text)
-            assert "refused" not in done.text and (done.code == 0 or handed_over), done.text
+            # A dead letter that went with a disk cannot be refilled; the verification must pass.
+            unfit = re.search(r"no sink takes them.* 0 failed", done.text, re.S)
+            assert "refused" not in done.text, done.text
+            assert done.code == 0 or handed_over or unfit, done.text
         else:
             dark = self._dark(self.steps[-1])
             boot(self.lab, set(dark) - self.destroyed, self.say, wait=False)
