@@ -41,7 +41,9 @@ def main(to: str, recipient: str) -> int:
     try:
         backup, silent = taken(cluster)
         keys = authority_files(cluster) if recipient else {}
-        backup = replace(backup, files={**backup.files, **keys})
+        # An archive has no absolute names, which files outside the checkout have.
+        files = {path.lstrip("/"): of for path, of in {**backup.files, **keys}.items()}
+        backup = replace(backup, files=files)
         content = archive.pack(backup)
         if archive.unpack(content, str(file)) != backup:
             raise OSError("what was packed is not what was read")
