@@ -215,7 +215,7 @@ def test_the_last_minutes_of_the_log_are_replayed_into_a_file(
     sequences = Gather()
     with file.open() as lines:
         for record in map(json.loads, lines):
-            headers = dict(record["headers"])
+            headers = dict(record["headers"] or [])  # null: another test's unreadable header
             if headers.get(FEED_HEADER) == stream.feed:
                 sequences.add(int(headers[SEQUENCE_HEADER]))
     acknowledged = read_ledger(stream.ledger).acknowledged
