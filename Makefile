@@ -22,39 +22,40 @@ setup: tools .venv/.whole ## the tools of this machine and the project's Python
 tools: # what apt installs; only asked for where something is missing
 	@sh setup.sh
 
-.venv/.whole: requirements.lock consumers/pyproject.toml
+.venv/.whole: requirements.lock pyproject.toml consumers/pyproject.toml
 	@echo "standfast: installing the pinned Python packages into .venv"
 	@$(PYTHON) -m venv .venv
 	@$(VENV)pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r requirements.lock
-	@$(VENV)pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e consumers
+	@$(VENV)pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e consumers -e .
+	@echo 'import standfastctl.old_names as o; o.install()' > $$(echo .venv/lib/*/site-packages)/standfastctl_old_names.pth
 	@touch $@
 
 dist: setup ## build the Kafka, ZooKeeper and Python archives (pinned by checksum)
-	@$(VENV)python -m dist
+	@$(VENV)python -m standfastctl.archives
 
 lab-up: setup build/lab/postgresql.password ## three hosts, two witnesses and a database on this machine
-	@$(VENV)python -m lab up $(if $(BARE),--bare $(BARE))
+	@$(VENV)python -m standfastctl.lab up $(if $(BARE),--bare $(BARE))
 
 build/lab/postgresql.password:
 	@mkdir -p $(@D) && umask 077 && openssl rand -hex 16 > $@
 
 lab-down: setup ## take the lab away, with all that it made
-	@$(VENV)python -m lab down
+	@$(VENV)python -m standfastctl.lab down
 
 lab-status: setup ## the lab's hosts
-	@$(VENV)python -m lab status
+	@$(VENV)python -m standfastctl.lab status
 
 preflight: setup ## are the machines of INVENTORY fit to be deployed on? changes nothing there
-	@$(VENV)python -m tests.verify.preflight
+	@$(VENV)python -m standfastctl.verify.preflight
 
 deploy: setup dist ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
 	@$(VENV)pyinfra inventory/hosts.py deploy.py $(if $(filter inventory/lab.yml,$(INVENTORY)),-y)
 
 verify: setup ## check everything on INVENTORY; safe on production at any time; WITHOUT= likewise
-	@$(VENV)python -m tests.verify
+	@$(VENV)python -m standfastctl.verify
 
 demo: setup build/lab/postgresql.password ## bring the lab up, deploy, stream, break things, show that nothing is missing
-	@$(VENV)python -m drills.demo $(OR_SLOW)
+	@$(VENV)python -m standfastctl.drills.demo $(OR_SLOW)
 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
@@ -62,10 +63,10 @@ LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --d
 # Six hosts would install the same Java for a minute: the hardened one and the database's do it for all.
 # The servers' tests wait a lot, and take longest: lint and unit tests fill their gaps.
 test: setup ## everything: lint, unit tests, and the real thing on a new lab
-	@$(VENV)python -m lab down
+	@$(VENV)python -m standfastctl.lab down
 	@$(MAKE) --no-print-directory -j --output-sync servers lab-alone lint unit BARE="kafka2 db1" BESIDE="nice -n 5"
 	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
-	@$(VENV)python -m lab down
+	@$(VENV)python -m standfastctl.lab down
 
 lab-alone: lab-up
 	@$(LAB_TESTS) --session-timeout 900 tests/lab/test_lab_faults.py
@@ -88,7 +89,7 @@ check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.
 	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/lab/test_faults.py))
 
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
-	@$(VENV)python -m drills.push
+	@$(VENV)python -m standfastctl.drills.push
 
 # Hypothesis looks for new cases here; above it tries the same ones each time.
 test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the lab that is there
@@ -96,15 +97,15 @@ test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the 
 	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers tests/lab tests/drills --ignore tests/servers/monitoring
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
-	@$(VENV)python -m drills.quiet
+	@$(VENV)python -m standfastctl.drills.quiet
 
 five: dist ## five brokers of which any two die, on a lab of their own
-	@INVENTORY=inventory/lab-five.yml $(VENV)python -m lab up
+	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab up
 	@INVENTORY=inventory/lab-five.yml $(VENV)pytest --timeout 1800 --durations 15 tests/drills/test_five_brokers.py
-	@INVENTORY=inventory/lab-five.yml $(VENV)python -m lab down
+	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab down
 
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
-	@$(VENV)python -m drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
+	@$(VENV)python -m standfastctl.drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
 unit: setup ## the unit tests: half a minute, no root
 	@$(BESIDE) $(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
@@ -115,7 +116,7 @@ mutations: setup ## does a test notice where a safety mechanism is taken away, i
 lint: setup ## ruff, mypy --strict, and which folder may import which
 	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(BESIDE) $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
 
-build/tools/.whole: dist/tools.lock
+build/tools/.whole: standfastctl/archives/tools.lock
 build/ansible/.whole: bench/ansible/requirements.lock
 build/tools/.whole build/ansible/.whole:
 	@$(PYTHON) -m venv $(@D)
@@ -123,10 +124,10 @@ build/tools/.whole build/ansible/.whole:
 	@touch $@
 
 audit-deps: setup build/tools/.whole ## has a Python package that is installed anywhere a known hole?
-	@$(VENV)python -m dist.audit
+	@$(VENV)python -m standfastctl.archives.audit
 
 parts: setup build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
-	@$(VENV)python -m dist.parts
+	@$(VENV)python -m standfastctl.archives.parts
 
 bench: bench-deploy bench-failover bench-intake bench-store bench-metrics bench-growth ## all of them: hours
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml

@@ -9,7 +9,6 @@ that was healthy before, `fab roll` makes live. `fab plan` shows what both would
 
 from pyinfra import host
 
-import connect
 from roles import (
     aides,
     archives,
@@ -25,7 +24,8 @@ from roles import (
     topics,
     zookeeper,
 )
-from tasks.deploy import Part, part
+from standfastctl import connect
+from standfastctl.tasks.deploy import Part, part
 
 connect.ready(connect.cluster(), host)
 before.lock_others_out()

@@ -21,15 +21,15 @@ from subprocess import SubprocessError
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import NewTopic
 
-import connect
-from cluster.model import Cluster, Security
-from cluster.security import identities
-from connect import authority
-from connect.inventory import become_operator
-from drills.wait import LONG, NotYet, Overdue, wait_until
 from standfast import clients
 from standfast.errors import Failure
 from standfast.servers import questions
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills.wait import LONG, NotYet, Overdue, wait_until
 from tests.servers.ensemble import KAFKA, Servers, local
 from tests.servers.security.conftest import converge, mode
 from tests.unit.verify_base import lab

@@ -19,7 +19,7 @@ from pathlib import Path
 from statistics import median
 from typing import TYPE_CHECKING
 
-from connect import ROOT
+from standfastctl.connect import ROOT
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -19,8 +19,8 @@ from bench import ansible, contest
 from bench.contest import Figures, Rounds
 from bench.labs import Site
 from bench.relay import far
-from cluster.roll.commands import sh
-from drills import deploys
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.drills import deploys
 
 OURS, PLAIN, FLOOR = (
     "Standfast",

@@ -16,17 +16,17 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import partial
 
-import connect
 from bench import contest
 from bench.contest import Figures, Rounds
 from bench.labs import Site
-from cluster.files.layout import KAFKA, SETS, UNITS, ZOOKEEPER
-from cluster.roll.commands import sh
-from drills import hosts, power
-from drills.history import longest_gap
-from drills.outside import outside
-from drills.stream import Stream
-from drills.wait import LONG, now, wait_until
+from standfastctl import connect
+from standfastctl.cluster.files.layout import KAFKA, SETS, UNITS, ZOOKEEPER
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.drills import hosts, power
+from standfastctl.drills.history import longest_gap
+from standfastctl.drills.outside import outside
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, now, wait_until
 
 OURS, PLAIN, DEFAULTS = "Standfast", "Standfast without TLS", "Kafka's defaults, without TLS"
 RATE, ROLL_RATE = 100, 500  # records a second

@@ -22,15 +22,15 @@ from itertools import cycle, islice
 from pathlib import Path
 from subprocess import TimeoutExpired
 
-import connect
 from bench import contest
 from bench.contest import Figures, Rounds
 from bench.labs import LIMIT, Site
-from cluster.files.layout import DATA, PROGRAMS, STATE
-from drills.seen import Seen
-from drills.wait import wait_until
-from lab import host as hosts
 from standfast import clients
+from standfastctl import connect
+from standfastctl.cluster.files.layout import DATA, PROGRAMS, STATE
+from standfastctl.drills.seen import Seen
+from standfastctl.drills.wait import wait_until
+from standfastctl.lab import host as hosts
 
 SIZES = {
     "hosts": (3, 6, 12),
@@ -109,7 +109,7 @@ def grow(
                 "a deploy that changes nothing": site.deploy,
                 "status": partial(site.run, "fab", "status"),
                 "plan": partial(site.run, "fab", "plan"),
-                "verify": partial(site.run, "python", "-m", "tests.verify"),
+                "verify": partial(site.run, "python", "-m", "standfastctl.verify"),
                 "a broker's start gate": partial(connect.run, site.cluster, "kafka1", gate, LIMIT),
             }
             for name, command in commands.items():

@@ -18,13 +18,13 @@ from pathlib import Path
 
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
-import connect
 from bench import contest, senders
 from bench.brokers import Brokers, brokers, scratch
 from bench.contest import Figures
 from bench.senders import PerfTest
-from connect.inventory import become_operator
-from drills.wait import LONG
+from standfastctl import connect
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills.wait import LONG
 
 TOPIC, UNFLUSHED = "six", "unflushed"
 TOPICS = {

@@ -15,14 +15,14 @@ from typing import Any
 
 import yaml
 
-import connect
-from cluster.inventory.load import load
-from cluster.roll.commands import sh
-from connect.inventory import become_operator
-from drills import deploys, hosts
-from drills.outside import outside
-from drills.wait import Overdue
-from lab.machine import Lab, LabError, enter
+from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills import deploys, hosts
+from standfastctl.drills.outside import outside
+from standfastctl.drills.wait import Overdue
+from standfastctl.lab.machine import Lab, LabError, enter
 
 FOLDER = connect.ROOT / "build" / "bench"
 LIMIT = 1800  # seconds for one command
@@ -143,4 +143,4 @@ class Site:
         tar = subprocess.check_output(["git", "archive", revision], cwd=connect.ROOT)
         subprocess.run(["tar", "-xC", self.checkout], input=tar, check=True)
         with outside():
-            self.run("python", "-m", "dist")
+            self.run("python", "-m", "standfastctl.archives")

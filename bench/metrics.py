@@ -19,21 +19,21 @@ from pathlib import Path
 
 from confluent_kafka.admin import NewTopic
 
-import connect
 from bench import contest
 from bench.brokers import Brokers, brokers, scratch
 from bench.contest import Figures
 from bench.intake import BATCHES, SMALL, TOPIC, settle
 from bench.senders import PerfTest
-from cluster.files.templating import as_yaml
-from cluster.model import Host
-from cluster.monitoring.agent import configuration
-from cluster.monitoring.rules import SCRAPE
-from connect.inventory import become_operator
-from dist.artifacts import agent_archive
-from drills.wait import LONG, wait_until
 from standfast.probe.machine_figures import relay
 from standfast.servers.local import Server
+from standfastctl import connect
+from standfastctl.archives.artifacts import agent_archive
+from standfastctl.cluster.files.templating import as_yaml
+from standfastctl.cluster.model import Host
+from standfastctl.cluster.monitoring.agent import configuration
+from standfastctl.cluster.monitoring.rules import SCRAPE
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills.wait import LONG, wait_until
 
 PORT, TOPICS, EACH, SCRAPES = 9141, 50, 100, 10
 

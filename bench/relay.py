@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from queue import SimpleQueue
 
 from bench.labs import Site
-from lab import ssh
+from standfastctl.lab import ssh
 
 
 @contextmanager

@@ -10,10 +10,10 @@ from __future__ import annotations
 import sys
 import time
 
-import connect
 from bench import contest
-from cluster.model import Cluster
-from cluster.roll.commands import sh
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
 
 SECONDS = 10.0  # of a round
 # A line for each process: its unit, hundredths of a second of CPU, KiB resident and KiB its share.

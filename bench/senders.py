@@ -14,10 +14,10 @@ from pathlib import Path
 
 from bench.brokers import Brokers
 from bench.contest import Figures
-from drills.wait import LONG, Ended, wait_until
 from standfast import clients
 from standfast.feed import Feed
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
+from standfastctl.drills.wait import LONG, Ended, wait_until
 
 RATE = "records/s"
 PERCENTILES = {"median, ms": 0.5, "99 %, ms": 0.99, "99.9 %, ms": 0.999}

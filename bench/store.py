@@ -26,15 +26,15 @@ from pathlib import Path
 import psycopg
 from confluent_kafka import TopicPartition
 
-import connect
 from bench import contest, senders
 from bench.brokers import Brokers, brokers, scratch
 from bench.contest import Figures
 from bench.senders import RATE
-from connect.inventory import become_operator
-from drills.wait import LONG, Ended, wait_until
 from standfast import clients
 from standfast.collect.config import Config, load
+from standfastctl import connect
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills.wait import LONG, Ended, wait_until
 
 TOPIC, PARTITIONS, RECORDS, SIZE = "backlog", 6, 300_000, 200
 PLACES = [TopicPartition(TOPIC, number, 0) for number in range(PARTITIONS)]

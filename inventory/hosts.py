@@ -2,8 +2,8 @@
 of its groups.
 """
 
-import connect as _connect
-from tasks.plan import try_clients as _tryclients
+from standfastctl import connect as _connect
+from standfastctl.tasks.plan import try_clients as _tryclients
 
 _cluster = _connect.begin("pyinfra on")
 _tryclients.check(_cluster)

@@ -13,11 +13,11 @@ from pyinfra.api import FactBase
 from pyinfra.api.exceptions import DeployError, FactProcessError
 from pyinfra.api.host import Host
 
-from cluster.files.render import Artifacts, FileSet, file_sets
-from cluster.model import Machine
-from connect import cluster
-from dist.artifacts import artifacts as artifacts_of
-from dist.errors import BuildError
+from standfastctl.archives.artifacts import artifacts as artifacts_of
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
+from standfastctl.cluster.model import Machine
+from standfastctl.connect import cluster
 
 P = ParamSpec("P")
 T = TypeVar("T")

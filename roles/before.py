@@ -19,22 +19,22 @@ from pyinfra import host, inventory, logger
 from pyinfra.api.exceptions import DeployError
 
 import roles
-from cluster.fields import open_to_others
-from cluster.files.render import FileSet
-from cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
-from cluster.plan import last_stand, occupied
-from cluster.plan.refused import refusals
-from cluster.plan.steps import Step, steps
-from connect import cluster, moving, ssh
-from connect.inventory import SECURING
 from roles import consent, identity
 from roles.archives.facts import Unpacked
 from roles.base.facts import HostsFile, KindOf, Packages
 from roles.sets.facts import read
 from roles.topics.facts import differences
 from roles.zookeeper.facts import Voter
-from tasks import lock
-from tasks.deploy import Part, part
+from standfastctl.cluster.fields import open_to_others
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
+from standfastctl.cluster.plan import last_stand, occupied
+from standfastctl.cluster.plan.refused import refusals
+from standfastctl.cluster.plan.steps import Step, steps
+from standfastctl.connect import cluster, moving, ssh
+from standfastctl.connect.inventory import SECURING
+from standfastctl.tasks import lock
+from standfastctl.tasks.deploy import Part, part
 
 _asking = threading.Lock()
 

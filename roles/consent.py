@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from pyinfra import logger
 from pyinfra.api.exceptions import DeployError
 
-from cluster.files.render import FileSet
-from cluster.model import Cluster
-from cluster.plan import consent
-from connect import allow
-from connect.inventory import SECURING
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.plan import consent
+from standfastctl.connect import allow
+from standfastctl.connect.inventory import SECURING
 
 
 def require(

@@ -8,20 +8,19 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-import connect
-import tasks
-from asking import ask
 from bench.labs import Site
-from cluster.files import layout
-from cluster.files.render import FileSet
-from cluster.model import Cluster
-from cluster.releases import RELEASES
-from cluster.renewal.certificates import beside
-from cluster.roll.commands import sh
-from cluster.security.identities import of_machine
-from connect import authority
-from dist.artifacts import agent_archive, artifacts, crypto_archive, host_archive
 from roles.archives.operations import UNUSED
+from standfastctl import connect, tasks
+from standfastctl.archives.artifacts import agent_archive, artifacts, crypto_archive, host_archive
+from standfastctl.cluster.files import layout
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.cluster.renewal.certificates import beside
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.security.identities import of_machine
+from standfastctl.connect import authority
+from standfastctl.queries import ask
 
 HERE, INSTALLED = Path(__file__).parent, connect.ROOT / "build" / "ansible"
 SERVERS = ("zookeeper", "kafka")

@@ -10,12 +10,17 @@ from pyinfra import host
 from pyinfra.api import deploy
 
 import roles
-from cluster.files.render import Artifact
-from cluster.model import Host, Script
-from connect import cluster
-from dist.artifacts import agent_archive, crypto_archive, host_archive, script_archive
 from roles.archives.operations import unpack
 from roles.base.facts import kind
+from standfastctl.archives.artifacts import (
+    agent_archive,
+    crypto_archive,
+    host_archive,
+    script_archive,
+)
+from standfastctl.cluster.files.render import Artifact
+from standfastctl.cluster.model import Host, Script
+from standfastctl.connect import cluster
 
 
 @deploy("Install the archives")

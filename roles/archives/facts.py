@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from pyinfra.api import FactBase
 
-from cluster.files.layout import PROGRAMS
+from standfastctl.cluster.files.layout import PROGRAMS
 
 
 class Unpacked(FactBase[set[str]]):

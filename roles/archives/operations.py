@@ -9,9 +9,9 @@ from pyinfra import host
 from pyinfra.api import FileUploadCommand, operation
 
 import roles
-from cluster.files.render import Artifact
-from dist.archive import sha256
 from roles.archives.facts import Unpacked
+from standfastctl.archives.archive import sha256
+from standfastctl.cluster.files.render import Artifact
 
 UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
 

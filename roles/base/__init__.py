@@ -7,13 +7,13 @@ from pyinfra.api import deploy
 from pyinfra.operations import server
 
 import roles
-from cluster.files.difference import properties
-from cluster.releases import RELEASES
-from connect import cluster
 from roles.base import clock
 from roles.base.facts import Packages, kind
 from roles.base.operations import hosts_file, packages
 from roles.sets.operations import activate, stage
+from standfastctl.cluster.files.difference import properties
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.connect import cluster
 
 
 @deploy("Install the packages")

@@ -11,9 +11,9 @@ from pyinfra.api.exceptions import FactProcessError
 from pyinfra.facts.deb import DebPackages
 
 import roles
-from cluster.files.layout import DATA, KAFKA
-from cluster.releases import RELEASES
 from roles.base.clock import STATES
+from standfastctl.cluster.files.layout import DATA, KAFKA
+from standfastctl.cluster.releases import RELEASES
 
 
 @dataclass(frozen=True)

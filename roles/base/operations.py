@@ -10,9 +10,9 @@ from pyinfra.api import FileUploadCommand, operation
 from pyinfra.operations import apt
 
 import roles
-from cluster.files.hosts_file import with_machines
-from cluster.maintenance.commands import unlocked
 from roles.base.facts import HostsFile, Packages
+from standfastctl.cluster.files.hosts_file import with_machines
+from standfastctl.cluster.maintenance.commands import unlocked
 
 
 @operation()

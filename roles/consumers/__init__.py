@@ -5,9 +5,9 @@ from __future__ import annotations
 from pyinfra.api import deploy
 
 import roles
-from connect import cluster
 from roles.consumers.operations import try_sink
 from roles.sets.operations import activate
+from standfastctl.connect import cluster
 
 
 @deploy("Start the consumers")

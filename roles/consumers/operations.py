@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from pyinfra import host
 from pyinfra.api import operation
 
-from cluster.files.layout import SETS
-from cluster.files.render import FileSet
 from roles.sets.facts import read
+from standfastctl.cluster.files.layout import SETS
+from standfastctl.cluster.files.render import FileSet
 
 
 @operation()

@@ -11,15 +11,15 @@ from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 
 import roles
-from cluster.files.entrances import admitted, entrances
-from cluster.files.render import FileSet
-from cluster.health.machines import other_firewalls
-from cluster.observed.look_at import WALL
-from connect import cluster
 from roles.firewall.facts import CameFrom
 from roles.firewall.operations import is_kept, keep, load, reach, remove
 from roles.sets.facts import read
 from roles.sets.operations import stage
+from standfastctl.cluster.files.entrances import admitted, entrances
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health.machines import other_firewalls
+from standfastctl.cluster.observed.look_at import WALL
+from standfastctl.connect import cluster
 
 
 def refuse() -> None:

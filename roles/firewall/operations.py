@@ -12,16 +12,16 @@ from pyinfra.api import FunctionCommand, operation
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
-import connect
-from asking import knock
-from cluster.files.layout import FIREWALL, RUN, SETS
-from cluster.files.render import FileSet
-from cluster.model import Cluster
-from cluster.observed.seen import MachineSeen
-from cluster.preflight.preflight import places
-from cluster.roll.commands import sh
 from roles.sets.facts import read
 from roles.sets.operations import bring_up
+from standfastctl import connect
+from standfastctl.cluster.files.layout import FIREWALL, RUN, SETS
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.preflight.preflight import places
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.queries import knock
 
 SECONDS = 60  # until the old rules are back
 ANSWER = 20.0  # seconds for a connection, and for what is run over it

@@ -9,14 +9,14 @@ from pyinfra import host, inventory
 from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 
-from cluster.observed.seen import MachineSeen
-from cluster.renewal import folder as folders
-from cluster.renewal import membership
-from cluster.renewal.certificates import due
-from cluster.security.identities import of_machine
-from connect import authority, cluster, handshake
 from roles.identity.operations import enroll, remove, renew
 from roles.sets.facts import read
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.renewal import folder as folders
+from standfastctl.cluster.renewal import membership
+from standfastctl.cluster.renewal.certificates import due
+from standfastctl.cluster.security.identities import of_machine
+from standfastctl.connect import authority, cluster, handshake
 
 
 @deploy("Identities")

@@ -9,12 +9,12 @@ from pyinfra import host, logger
 from pyinfra.api import FunctionCommand, State, StringCommand, operation
 from pyinfra.api.host import Host
 
-from cluster.renewal import commands, membership
-from cluster.renewal import folder as folders
-from cluster.renewal.certificates import due
-from cluster.security.identities import Identity
-from connect import authority, cluster
 from roles.sets.facts import read
+from standfastctl.cluster.renewal import commands, membership
+from standfastctl.cluster.renewal import folder as folders
+from standfastctl.cluster.renewal.certificates import due
+from standfastctl.cluster.security.identities import Identity
+from standfastctl.connect import authority, cluster
 
 
 @operation()

@@ -7,11 +7,11 @@ from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 
 import roles
-from cluster.files.layout import KAFKA, PROBE
-from cluster.sizes import show_size
-from connect import cluster
 from roles.base.facts import kind
 from roles.sets.operations import activate
+from standfastctl.cluster.files.layout import KAFKA, PROBE
+from standfastctl.cluster.sizes import show_size
+from standfastctl.connect import cluster
 
 WAIT = f"wait {PROBE} kafka --deadline 120"
 

@@ -11,12 +11,12 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.operations import server
 
 import roles
-from cluster.files.render import FileSet
-from cluster.model import Monitor
-from cluster.roll.commands import link
-from connect import cluster
 from roles.sets.facts import read
 from roles.sets.operations import RELOAD, activate
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Monitor
+from standfastctl.cluster.roll.commands import link
+from standfastctl.connect import cluster
 
 SECONDS = 120
 MAIN = "systemctl show --value -p MainPID"

@@ -7,13 +7,13 @@ from pyinfra.api import deploy
 from pyinfra.operations import postgres, server
 
 import roles
-from cluster.files.templating import environment
-from cluster.model import PostgresqlSink
-from cluster.releases import RELEASES
-from connect import cluster
 from roles.base.facts import kind
 from roles.postgresql.facts import LogsIn
 from roles.postgresql.operations import serve
+from standfastctl.cluster.files.templating import environment
+from standfastctl.cluster.model import PostgresqlSink
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.connect import cluster
 
 
 @deploy("PostgreSQL")

@@ -10,11 +10,11 @@ from pyinfra.api.exceptions import FactProcessError
 from pyinfra.api.host import Host
 
 import roles
-from asking.ask import command
-from cluster.observed.look_at import asked
-from cluster.observed.seen import MachineSeen
-from cluster.observed.snapshot import MISSHAPEN, NONSENSE, machine
-from connect import cluster
+from standfastctl.cluster.observed.look_at import asked
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE, machine
+from standfastctl.connect import cluster
+from standfastctl.queries.ask import command
 
 
 class Look(FactBase[MachineSeen | None]):

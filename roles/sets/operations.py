@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from pyinfra import host
 from pyinfra.api import StringCommand, operation
 
-from cluster.files.layout import SETS
-from cluster.files.render import FileSet
-from cluster.observed.seen import MachineSeen, SetSeen
-from cluster.roll.commands import link
-from cluster.roll.due import is_staged
 from roles.sets.facts import read
+from standfastctl.cluster.files.layout import SETS
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.observed.seen import MachineSeen, SetSeen
+from standfastctl.cluster.roll.commands import link
+from standfastctl.cluster.roll.due import is_staged
 
 Commands = Iterator[str | StringCommand]
 RELOAD = "systemctl daemon-reload"

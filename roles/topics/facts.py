@@ -6,7 +6,7 @@ from pyinfra.api import FactBase
 from pyinfra.api.host import Host
 
 import roles
-from cluster.files.layout import STANDFAST
+from standfastctl.cluster.files.layout import STANDFAST
 
 
 class TopicDifferences(FactBase[str | None]):

@@ -12,13 +12,13 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
 import roles
-from cluster.files.layout import TOPICS
-from cluster.files.render import FileSet
-from cluster.plan import consent
-from cluster.plan.deployed import removed
-from connect import allow, cluster
 from roles.sets.facts import read
 from roles.topics.facts import differences
+from standfastctl.cluster.files.layout import TOPICS
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.plan import consent
+from standfastctl.cluster.plan.deployed import removed
+from standfastctl.connect import allow, cluster
 
 ANSWER = 120  # seconds for brokers that have just started to describe the topics
 

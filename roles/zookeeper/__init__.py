@@ -7,14 +7,14 @@ from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 
 import roles
-from cluster.files.layout import PROBE
-from cluster.recovery.under_way import narrowed
-from connect import cluster
 from roles.sets.facts import read
 from roles.sets.operations import activate
 from roles.zookeeper.facts import Voter, VoterState, may_bootstrap
 from roles.zookeeper.operations import bootstrap, myid
-from tasks.deploy import Part, part
+from standfastctl.cluster.files.layout import PROBE
+from standfastctl.cluster.recovery.under_way import narrowed
+from standfastctl.connect import cluster
+from standfastctl.tasks.deploy import Part, part
 
 WAIT = f"wait {PROBE} zookeeper --deadline 90"
 

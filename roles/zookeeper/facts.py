@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from pyinfra.api import FactBase
 
-from cluster.files.layout import (
+from standfastctl.cluster.files.layout import (
     DATA,
     INITIALIZE,
     META,

@@ -8,8 +8,8 @@ from pyinfra import host
 from pyinfra.api import operation
 
 import roles
-from cluster.files.layout import INITIALIZE, MYID, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
 from roles.zookeeper.facts import Voter
+from standfastctl.cluster.files.layout import INITIALIZE, MYID, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
 
 FOLDERS = f"install -d -o zookeeper -g zookeeper -m 750 {ZOOKEEPER} {SNAPSHOTS} {TRANSACTIONS}"
 

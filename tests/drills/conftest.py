@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-import connect
-from cluster.model import Cluster
-from drills.ground import Entry, Ground
-from drills.outside import outside
-from drills.stream import Stream
-from lab.machine import Lab, enter
 from standfast import clients
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.ground import Entry, Ground
+from standfastctl.drills.outside import outside
+from standfastctl.drills.stream import Stream
+from standfastctl.lab.machine import Lab, enter
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
 from tests.lab.conftest import cluster, deployed, figure, lab, pytest_terminal_summary
 

@@ -12,14 +12,14 @@ from typing import Any
 
 import pytest
 
-import connect
-from asking.knock import Place
-from cluster.files.entrances import entrances
-from cluster.model import UNITS, Cluster, Firewall, PostgresqlSink, Security
-from cluster.security.identities import OWN, SERVERS, Identity, application
-from connect import authority
 from standfast import clients
-from tests.verify.strangers import ALERT, BEGINS, SRVR, VERSIONS
+from standfastctl import connect
+from standfastctl.cluster.files.entrances import entrances
+from standfastctl.cluster.model import UNITS, Cluster, Firewall, PostgresqlSink, Security
+from standfastctl.cluster.security.identities import OWN, SERVERS, Identity, application
+from standfastctl.connect import authority
+from standfastctl.queries.knock import Place
+from standfastctl.verify.strangers import ALERT, BEGINS, SRVR, VERSIONS
 
 PATIENCE = 30.0  # seconds for a server with much else to do to send somebody away
 # To a GET without TLS Go's server answers that it wants TLS, which would look like an open door.

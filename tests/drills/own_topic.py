@@ -7,15 +7,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import connect
-from cluster.model import Cluster
-from drills.ground import Ground
-from drills.judge import checker, history, readback
-from drills.stream import Stream
-from drills.wait import LONG, NotYet, wait_until
-from lab.machine import Lab
 from standfast.audit.union import FeedTotal, Total, Verdict, judge
 from standfast.feed.ledger import Ledger
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.judge import checker, history, readback
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, NotYet, wait_until
+from standfastctl.lab.machine import Lab
 
 RATE = 300.0  # records a second
 BALLAST = 100_000  # bytes of a record that is only there to take room

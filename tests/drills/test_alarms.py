@@ -21,23 +21,23 @@ from datetime import datetime
 import pytest
 from confluent_kafka import TopicPartition
 
-import connect
-from cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS, STANDFAST
-from cluster.model import Cluster
-from cluster.monitoring.rules import SCRAPE, Alarm, alarms
-from cluster.reassignment.throttle import COPIES
-from drills import monitor
-from drills.deploys import deploy
-from drills.fab import fab
-from drills.faults.damage import FLIP
-from drills.faults.disks import FREE, NEARLY
-from drills.faults.mistakes import send_poison
-from drills.ground import DATABASE, DROPIN, Ground
-from drills.wait import LONG, NotYet, wait_until
-from lab.machine import Lab
 from standfast.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
-from tasks.roll.dynamic import alter_topic
+from standfastctl import connect
+from standfastctl.cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS, STANDFAST
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.monitoring.rules import SCRAPE, Alarm, alarms
+from standfastctl.cluster.reassignment.throttle import COPIES
+from standfastctl.drills import monitor
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import fab
+from standfastctl.drills.faults.damage import FLIP
+from standfastctl.drills.faults.disks import FREE, NEARLY
+from standfastctl.drills.faults.mistakes import send_poison
+from standfastctl.drills.ground import DATABASE, DROPIN, Ground
+from standfastctl.drills.wait import LONG, NotYet, wait_until
+from standfastctl.lab.machine import Lab
+from standfastctl.tasks.roll.dynamic import alter_topic
 from tests.drills.conftest import loaded
 from tests.drills.own_topic import delete, fill, topic
 from tests.lab.conftest import Figure

@@ -27,20 +27,22 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-import connect
-from asking.knock import OPEN, Place, knock
-from cluster.files.layout import FIREWALL, IDENTITIES
-from cluster.model import UNITS, Cluster
-from cluster.security.identities import OWN, SERVERS, Identity
-from connect import authority
-from dist.artifacts import artifacts
-from drills import hosts
-from drills.deploys import COMMAND
-from drills.fab import fab
-from drills.wait import LONG, now, wait_until
-from lab import network
-from lab.machine import Lab
 from standfast import clients
+from standfastctl import connect
+from standfastctl.archives.artifacts import artifacts
+from standfastctl.cluster.files.layout import FIREWALL, IDENTITIES
+from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.security.identities import OWN, SERVERS, Identity
+from standfastctl.connect import authority
+from standfastctl.drills import hosts
+from standfastctl.drills.deploys import COMMAND
+from standfastctl.drills.fab import fab
+from standfastctl.drills.wait import LONG, now, wait_until
+from standfastctl.lab import network
+from standfastctl.lab.machine import Lab
+from standfastctl.queries.knock import OPEN, Place, knock
+from standfastctl.verify import canary, machines
+from standfastctl.verify.strangers import BEGINS
 from tests.drills import wire
 from tests.drills.intruder import (
     MEMBER,
@@ -57,8 +59,6 @@ from tests.lab import aftermath
 from tests.lab.conftest import Figure, everywhere, inventory_with, processes
 from tests.servers.security.conftest import sent
 from tests.unit.verify.test_strangers import server
-from tests.verify import canary, machines
-from tests.verify.strangers import BEGINS
 
 HUGE = b"\x7f\xff\xff\xff" + bytes(100)  # a request that says it has two gigabytes
 HALF = b"\x16\x03\x01\x02\x00\x01"  # how TLS begins, and then nothing

@@ -7,14 +7,14 @@ from datetime import timedelta
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from connect import authority
-from drills import hosts
-from drills.fab import fab
-from drills.hosts import unit
-from drills.wait import LONG, wait_until
-from tasks.identity import renew
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import authority
+from standfastctl.drills import hosts
+from standfastctl.drills.fab import fab
+from standfastctl.drills.hosts import unit
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.tasks.identity import renew
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
 from tests.lab.conftest import Figure
 

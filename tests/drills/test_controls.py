@@ -15,17 +15,17 @@ from pathlib import Path
 import pytest
 from confluent_kafka import TopicPartition
 
-import connect
-from cluster.model import Cluster
-from drills.judge.log import in_log
-from drills.outside import outside
-from drills.stream import Stream
-from drills.wait import LONG, wait_until
-from lab.machine import Lab
 from standfast import clients
 from standfast.audit.union import FeedTotal, Verdict
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.outside import outside
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import RATE, judged, send, topic, whole
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
@@ -54,7 +54,14 @@ def test_a_machines_death_with_one_replica_is_caught_losing_records(
 def careless(cluster: Cluster, name: str, sink: Path, mistake: str) -> Iterator[Callable[[], None]]:
     """A consumer with a mistake; what it yields kills it and starts it again."""
     sink.touch()
-    words = [sys.executable, "-m", "drills.careless", cluster.bootstrap, name, f"control-{mistake}"]
+    words = [
+        sys.executable,
+        "-m",
+        "standfastctl.drills.careless",
+        cluster.bootstrap,
+        name,
+        f"control-{mistake}",
+    ]
 
     def run() -> subprocess.Popen[bytes]:
         return subprocess.Popen([*words, str(sink), mistake], cwd=connect.ROOT)

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from cluster.model import Cluster
-from drills.fab import fab
-from drills.ground import Ground
-from drills.outside import outside
-from drills.power import boot
-from drills.wait import LONG, wait_until
-from lab.machine import Lab
 from standfast.servers import questions
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.fab import fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.outside import outside
+from standfastctl.drills.power import boot
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.lab.machine import Lab
 
 pytestmark = pytest.mark.drill
 
@@ -31,7 +31,7 @@ def test_who_is_cut_off_and_alive_is_switched_off_before_the_rest_goes_on(
     tree = yaml.safe_load(cluster.path.read_text())
     for name in others:
         network = f"--net=/proc/{home.pid}/ns/net"
-        command = ["nsenter", network, sys.executable, "-m", "lab", "kill", name]
+        command = ["nsenter", network, sys.executable, "-m", "standfastctl.lab", "kill", name]
         tree["hosts" if name in cluster.hosts else "witnesses"][name]["fence"] = command
     fencing = tmp_path / "fencing.yml"
     fencing.write_text(yaml.safe_dump(tree, sort_keys=False))

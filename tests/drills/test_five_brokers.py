@@ -11,13 +11,13 @@ from itertools import combinations
 
 import pytest
 
-from asking import ask
-from cluster.model import Cluster
-from drills import faults
-from drills.ground import Entry, Ground
-from drills.judge import ladder
-from drills.plan import Planned
-from lab.machine import Lab
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import faults
+from standfastctl.drills.ground import Entry, Ground
+from standfastctl.drills.judge import ladder
+from standfastctl.drills.plan import Planned
+from standfastctl.lab.machine import Lab
+from standfastctl.queries import ask
 from tests.drills.conftest import loaded, nothing_is_lost, said
 from tests.lab.conftest import Figure
 from tests.lab.test_status import until

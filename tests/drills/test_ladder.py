@@ -13,18 +13,18 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills import faults
-from drills.deploys import deploy
-from drills.fab import fab
-from drills.faults.damage import FLIP
-from drills.ground import Entry, Ground
-from drills.judge import ladder
-from drills.judge.log import in_log
-from drills.plan import Planned
-from lab.machine import Lab
 from standfast.feed.ledger import read_ledger
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import faults
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import fab
+from standfastctl.drills.faults.damage import FLIP
+from standfastctl.drills.ground import Entry, Ground
+from standfastctl.drills.judge import ladder
+from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.plan import Planned
+from standfastctl.lab.machine import Lab
 from tests.drills.conftest import loaded, nothing_is_lost, said
 from tests.drills.own_topic import judged, lost, send, topic
 from tests.lab.conftest import Figure, inventory_with

@@ -11,18 +11,18 @@ from contextlib import suppress
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills import hosts, monitor
-from drills.fab import Done, Running, fab
-from drills.ground import Ground
-from drills.judge import copies
-from drills.outside import outside
-from drills.power import boot
-from drills.stream import Stream
-from drills.wait import LONG, now, wait_until
-from lab.machine import Lab
 from standfast.servers import questions
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import hosts, monitor
+from standfastctl.drills.fab import Done, Running, fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.judge import copies
+from standfastctl.drills.outside import outside
+from standfastctl.drills.power import boot
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, now, wait_until
+from standfastctl.lab.machine import Lab
 from tests.lab.conftest import Figure
 
 FIRST = 30.0  # seconds from the command to the first acknowledgement: the target

@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
-from drills.fab import fab
 from standfast import clients
+from standfastctl.drills.fab import fab
 from tests.drills.test_roll import LITTLE, flowing, servers, went_well
 
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]

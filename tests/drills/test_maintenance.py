@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-import connect
-from cluster.files.layout import KAFKA
-from cluster.model import Cluster
-from cluster.roll.commands import sh
-from drills.fab import Running, fab
+from standfastctl import connect
+from standfastctl.cluster.files.layout import KAFKA
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.drills.fab import Running, fab
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
 from tests.lab.conftest import Figure, everywhere
 

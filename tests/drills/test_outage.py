@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from cluster.model import Cluster
-from drills.judge.log import in_log
-from drills.outside import outside
-from drills.wait import LONG, NotYet, now, wait_until
-from lab.machine import Lab
 from standfast.feed.ledger import read_ledger
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.outside import outside
+from standfastctl.drills.wait import LONG, NotYet, now, wait_until
+from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import judged, send, topic, whole
 
 PROMISED, OUTAGE = 120, 60  # seconds

@@ -14,15 +14,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-import connect
-from asking import ask
-from cluster.model import Cluster
-from cluster.observed import snapshot
-from cluster.reassignment.throttle import limited_brokers, limited_topics
-from drills import deploys
-from drills.fab import Running, fab
-from drills.stream import Stream
 from standfast.servers import reassignments
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed import snapshot
+from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
+from standfastctl.drills import deploys
+from standfastctl.drills.fab import Running, fab
+from standfastctl.drills.stream import Stream
+from standfastctl.queries import ask
 from tests.drills.own_topic import fill
 from tests.lab.conftest import Figure
 

@@ -8,12 +8,12 @@ import time
 
 import pytest
 
-import connect
-from drills.fab import fab
-from drills.ground import Ground
-from drills.stream import Stream
-from drills.wait import LONG, wait_until
-from drills.way_back import Operator, blows
+from standfastctl import connect
+from standfastctl.drills.fab import fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.drills.way_back import Operator, blows
 from tests.drills.own_topic import fill, topic
 
 SEED = int(os.environ.get("SEED", "1"))

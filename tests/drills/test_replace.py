@@ -10,17 +10,17 @@ from subprocess import TimeoutExpired
 
 import pytest
 
-import connect
-from asking import ask
-from cluster.model import Cluster
-from cluster.observed.snapshot import overrides, topics
-from cluster.reassignment.throttle import limited_brokers, limited_topics
-from cluster.replace.known_hosts import fingerprint
-from drills.fab import Done, Running, fab
-from drills.ground import Ground
-from drills.outside import outside
-from drills.power import boot
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.snapshot import overrides, topics
+from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
+from standfastctl.cluster.replace.known_hosts import fingerprint
+from standfastctl.drills.fab import Done, Running, fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.outside import outside
+from standfastctl.drills.power import boot
+from standfastctl.lab.machine import Lab
+from standfastctl.queries import ask
 from tests.drills.own_topic import fill, topic
 from tests.lab.conftest import Figure, inventory_with
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills.fab import fab
-from drills.judge.log import in_log
-from drills.outside import outside
-from drills.wait import LONG, NotYet, wait_until
-from lab.machine import Lab
 from standfast.feed.ledger import read_ledger
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.fab import fab
+from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.outside import outside
+from standfastctl.drills.wait import LONG, NotYet, wait_until
+from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import send, topic, whole
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]

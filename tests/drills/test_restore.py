@@ -7,23 +7,23 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.files.layout import SNAPSHOTS, TRANSACTIONS
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from cluster.roll.commands import sh
-from cluster.security import identities
-from connect import authority
-from drills.fab import Done, Running, fab
-from drills.ground import Ground
-from drills.judge.log import in_log
 from standfast import clients
 from standfast.feed.ledger import read_ledger
-from tasks.deploy import deploy
+from standfastctl import connect
+from standfastctl.cluster.files.layout import SNAPSHOTS, TRANSACTIONS
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.drills.fab import Done, Running, fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.judge.log import in_log
+from standfastctl.tasks.deploy import deploy
+from standfastctl.verify import enforced
 from tests.drills.own_topic import send, topic
 from tests.lab.conftest import Figure, everywhere, inventory_with
 from tests.servers.security.conftest import sent
-from tests.verify import enforced
 
 pytestmark = pytest.mark.drill
 DESTROY = sh(

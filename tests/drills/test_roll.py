@@ -15,17 +15,17 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from asking import ask
-from cluster.model import Cluster
-from cluster.roll import commands
-from drills import hosts
-from drills.deploys import deploy
-from drills.fab import Done, Running, roll
-from drills.hosts import Unit, unit
-from drills.stream import Stream
-from drills.wait import LONG, wait_until
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll import commands
+from standfastctl.drills import hosts
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import Done, Running, roll
+from standfastctl.drills.hosts import Unit, unit
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.lab.machine import Lab
+from standfastctl.queries import ask
 from tests.lab.conftest import Figure, inventory_with, made_live, processes
 from tests.lab.test_deploy import links
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills import deploys
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import deploys
+from standfastctl.lab.machine import Lab
 from tests.lab.conftest import inventory_with, made_live
 from tests.lab.test_status import FAB, environment, fab, until
 
@@ -53,7 +53,7 @@ def test_status_says_full_every_time(far: None, cluster: Cluster) -> None:
 
 def test_plan_and_verify_succeed(far: None, cluster: Cluster) -> None:
     succeeds(cluster, FAB, "plan")
-    succeeds(cluster, sys.executable, "-m", "tests.verify")
+    succeeds(cluster, sys.executable, "-m", "standfastctl.verify")
 
 
 def test_deploy_roll_and_reboot_succeed(

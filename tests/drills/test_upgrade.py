@@ -21,19 +21,19 @@ from typing import Any
 import pytest
 import yaml
 
-import connect
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from cluster.settings.protocol import PROTOCOL
-from dist.__main__ import java_archives
-from drills.deploys import COMMAND, deploy
-from drills.fab import fab, roll
-from drills.outside import outside
+from standfastctl import connect
+from standfastctl.archives.__main__ import java_archives
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.settings.protocol import PROTOCOL
+from standfastctl.drills.deploys import COMMAND, deploy
+from standfastctl.drills.fab import fab, roll
+from standfastctl.drills.outside import outside
 from tests.drills.conftest import anew
 from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, everywhere, inventory_with
 
-OLDER = connect.ROOT / "drills" / "older"
+OLDER = connect.ROOT / "standfastctl/drills/older"
 SERVERS = ("kafka", "zookeeper")
 # Standfast as it first did all of the ladder, and can still be built: there is no release yet.
 PREVIOUS = "67b1f1744f47fd1431c3fa04ddae368105cdaecc"
@@ -141,7 +141,7 @@ def test_a_cluster_of_the_previous_standfast_becomes_one_of_todays(
         assert was.returncode == 0, was.stdout + was.stderr
 
     with outside():  # it fetches what it is made of
-        ends_well((sys.executable, "-m", "dist"))
+        ends_well((sys.executable, "-m", "standfastctl.archives"))
     ends_well(COMMAND)
     with flowing(load(plain), "update", MUCH) as stream:
         staged(plain)

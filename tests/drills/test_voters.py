@@ -15,15 +15,15 @@ from subprocess import TimeoutExpired
 import pytest
 import yaml
 
-import connect
-from asking import ask
-from cluster.health import servers as health
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from cluster.observed.snapshot import snapshot
-from drills import deploys
-from drills.fab import Running, fab
-from drills.stream import Stream
+from standfastctl import connect
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.drills import deploys
+from standfastctl.drills.fab import Running, fab
+from standfastctl.drills.stream import Stream
+from standfastctl.queries import ask
 from tests.lab.conftest import Figure
 
 SPARE = "witness3"  # the inventory's database: a machine that nothing was ever deployed on

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from drills.deploys import deploy
-from drills.fab import Running, fab
 from standfast import clients
+from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import Running, fab
 from tests.drills.intruder import open_nodes
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, inventory_with

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills.fab import fab, roll
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.fab import fab, roll
+from standfastctl.lab.machine import Lab
 from tests.drills.test_roll import LITTLE, RESTARTS, flowing, staged, went_well
 from tests.lab.conftest import inventory_with, made_live
 

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills.fab import FAB
-from drills.ground import Ground
-from drills.judge import evidence
-from drills.stream import Stream
-from drills.wait import now
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.fab import FAB
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.judge import evidence
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import now
+from standfastctl.lab.machine import Lab
 
 FAILURES = connect.ROOT / "build" / "failures"
 BEGAN, FAILED = pytest.StashKey[int](), pytest.StashKey[bool]()

@@ -15,13 +15,13 @@ from typing import TypeVar
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills import deploys
-from drills.deploys import Deployed
-from drills.fab import roll
-from drills.hosts import Unit, units
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import deploys
+from standfastctl.drills.deploys import Deployed
+from standfastctl.drills.fab import roll
+from standfastctl.drills.hosts import Unit, units
+from standfastctl.lab.machine import Lab
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
 
 __all__ = ["pytest_runtest_makereport", "pytest_runtest_setup"]

@@ -8,9 +8,9 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import connect
-from cluster.model import Cluster
-from cluster.roll.commands import sh
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
 from tests.lab.conftest import everywhere
 
 # Of the machine that has the most. Each command is two round trips. The tests that count these

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.files.render import Artifact
-from cluster.model import Cluster
-from dist.archive import sha256
-from drills.deploys import Deployed, deploy
-from drills.hosts import unit
-from drills.wait import LONG
-from lab import network
-from lab.machine import Lab
 from roles.archives.operations import commands
+from standfastctl import connect
+from standfastctl.archives.archive import sha256
+from standfastctl.cluster.files.render import Artifact
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.deploys import Deployed, deploy
+from standfastctl.drills.hosts import unit
+from standfastctl.drills.wait import LONG
+from standfastctl.lab import network
+from standfastctl.lab.machine import Lab
 from tests.lab import limits
 from tests.lab.conftest import Figure, inventory_with, processes
 

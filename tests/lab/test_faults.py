@@ -16,19 +16,19 @@ from itertools import zip_longest
 
 import pytest
 
-import connect
-from cluster.files.layout import PROBE
-from cluster.model import Cluster
-from cluster.roll.commands import sh, tool
-from drills import hosts
-from drills.faults.mistakes import letters, send_poison
-from drills.faults.processes import broken
-from drills.ground import DROPIN
-from drills.hosts import unit
-from drills.result import Fault, Result
-from drills.stream import Stream
-from drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfast.feed.ledger import read_ledger
+from standfastctl import connect
+from standfastctl.cluster.files.layout import PROBE
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh, tool
+from standfastctl.drills import hosts
+from standfastctl.drills.faults.mistakes import letters, send_poison
+from standfastctl.drills.faults.processes import broken
+from standfastctl.drills.ground import DROPIN
+from standfastctl.drills.hosts import unit
+from standfastctl.drills.result import Fault, Result
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, NotYet, Overdue, now, wait_until
 from tests.lab.conftest import Figure, everywhere
 from tests.lab.limits import starts_cheaper
 

@@ -8,12 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import connect
-from cluster.model import Cluster, Monitor
-from cluster.roll.commands import sh
-from drills.wait import LONG, wait_until
-from lab.machine import Lab
 from roles.firewall.operations import TABLE, loading
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster, Monitor
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.drills.wait import LONG, wait_until
+from standfastctl.lab.machine import Lab
 
 SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
 pytestmark = pytest.mark.usefixtures("deployed")

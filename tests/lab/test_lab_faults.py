@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from lab import badsector, network
-from lab import host as hosts
-from lab.machine import Lab, LabError
-from lab.plan import REPOSITORY
-from lab.shell import wait_until
+from standfastctl.lab import badsector, network
+from standfastctl.lab import host as hosts
+from standfastctl.lab.machine import Lab, LabError
+from standfastctl.lab.shell import wait_until
+from standfastctl.paths import PROJECT
 
 NAME = "labcheck"
 INVENTORY = """
@@ -87,7 +87,7 @@ def forwarding_before() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def inventory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     # Under build/, so that the base image and the packages are on the same file system.
-    folder = REPOSITORY / "build" / NAME
+    folder = PROJECT / "build" / NAME
     folder.mkdir(parents=True, exist_ok=True)
     path = folder / "lab.yml"
     path.write_text(INVENTORY.format(name=NAME, folder=folder))
@@ -340,8 +340,8 @@ STAGES = {
 
 def crash(lab: Lab, inventory: Path, stage: str) -> None:
     """Bring the lab up, and kill that as soon as a stage is reached."""
-    command = [sys.executable, "-m", "lab", "--inventory", str(inventory), "up"]
-    with subprocess.Popen(command, cwd=REPOSITORY, stdout=subprocess.DEVNULL) as up:
+    command = [sys.executable, "-m", "standfastctl.lab", "--inventory", str(inventory), "up"]
+    with subprocess.Popen(command, cwd=PROJECT, stdout=subprocess.DEVNULL) as up:
         try:
             wait_until(lambda: STAGES[stage](lab), 60, NAME, f"never seen: {stage}", every=0.01)
             assert up.poll() is None, "it was over already: nothing is half made"

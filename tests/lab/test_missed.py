@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster, PostgresqlSink
-from drills.stream import Stream
-from drills.wait import LONG, wait_until
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Gather, Ranges
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster, PostgresqlSink
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, wait_until
 
 pytestmark = pytest.mark.usefixtures("deployed")
 HOLE = 40  # records

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from cluster.monitoring.agent import beans
-from drills import hosts, monitor
-from drills.fab import fab
-from drills.stream import Stream
-from drills.wait import LONG, NotYet, wait_until
 from standfast.page import history
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.drills import hosts, monitor
+from standfastctl.drills.fab import fab
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.drills.planted import Secrets
 from tests.lab.conftest import Figure, inventory_with
 

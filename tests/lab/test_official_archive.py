@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from dist.archive import sha256
-from dist.artifacts import artifacts
-from drills.deploys import deploy
+from standfastctl import connect
+from standfastctl.archives.archive import sha256
+from standfastctl.archives.artifacts import artifacts
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.deploys import deploy
 from tests.lab.conftest import inventory_with
 
 FOLDER = "kafka_2.13-3.9.2"

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.lab.machine import Lab
 from tests.lab.conftest import Figure, inventory_with, processes
 from tests.lab.test_deploy import links
 

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from cluster.roll import commands
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll import commands
 from tests.servers.test_postgresql import *  # noqa: F403
 
 PORT = 5433

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from drills.wait import LONG, NotYet, wait_until
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.lab.conftest import Figure
 
 pytestmark = pytest.mark.usefixtures("deployed")

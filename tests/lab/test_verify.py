@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from lab.machine import Lab
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.lab.machine import Lab
 from tests.lab.conftest import Figure, inventory_with
 
 pytestmark = pytest.mark.usefixtures("deployed")

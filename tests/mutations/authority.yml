@@ -1,5 +1,5 @@
 # Whose authority counts.
-cluster/renewal/membership.py:
+standfastctl/cluster/renewal/membership.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: An older copy of the folder would restore a retired key.
@@ -20,7 +20,7 @@ cluster/renewal/membership.py:
     - why: A misspelt name would revoke nobody.
       text: if holders(machines) and name
       becomes: if False and name
-cluster/renewal/folder.py:
+standfastctl/cluster/renewal/folder.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: Two clusters would share one folder.
@@ -38,25 +38,25 @@ roles/identity/__init__.py:
     - why: Hosts would get certificates that no client accepts.
       text: handshake.trial(of, signs.files, signs.folder)
       becomes: pass
-tasks/identity/lost.py:
+standfastctl/tasks/identity/lost.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: An authority that is not lost would be set aside.
       text: if folder and not membership.outdated(folder, seen.machines)
       becomes: if False
-tasks/identity/renew.py:
+standfastctl/tasks/identity/renew.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: Servers would be renewed before the applications trust the new authority.
       text: if (signs.folder / LOST).exists()
       becomes: if False
-tasks/identity/look.py:
+standfastctl/tasks/identity/look.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: A renewal from a foreign folder would lock everybody out.
       text: if one.do != fixes
       becomes: if False
-tasks/identity/succession.py:
+standfastctl/tasks/identity/succession.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: Applications would be locked out before they have their new folders.
@@ -65,7 +65,7 @@ tasks/identity/succession.py:
     - why: A second change of authorities would begin during that of a lost one.
       text: if (authority.load(cluster).folder / LOST).exists()
       becomes: if False
-tasks/secure/secure.py:
+standfastctl/tasks/secure/secure.py:
   tests: [tasks/identity/test_membership]
   without:
     - why: A port would be closed under its clients.

@@ -1,6 +1,6 @@
 # What makes a backup one that a cluster can be restored from, and a restore one that loses nothing.
 
-tasks/backup/backup.py:
+standfastctl/tasks/backup/backup.py:
   tests: [tasks/backup/test_backup]
   without:
     - why: An older backup is never written over.
@@ -10,7 +10,7 @@ tasks/backup/backup.py:
       text: authority_files(cluster) if recipient else {}
       becomes: authority_files(cluster)
 
-cluster/recovery/tree.py:
+standfastctl/cluster/recovery/tree.py:
   tests: [cluster/recovery/test_tree]
   without:
     - why: An older leader's copy may be longer, and lack what was acknowledged later.
@@ -52,7 +52,7 @@ consumers/standfast/on_disk/copies.py:
       text: 'if lost := [*own, *self._lost]:'
       becomes: 'if lost := []:'
 
-tasks/backup/restore_checks.py:
+standfastctl/tasks/backup/restore_checks.py:
   tests: [tasks/backup/test_restore]
   without:
     - why: What a voter still has is newer than any backup.
@@ -77,7 +77,7 @@ tasks/backup/restore_checks.py:
       text: topic_configs(before))
       becomes: '{})'
 
-tasks/backup/restore.py:
+standfastctl/tasks/backup/restore.py:
   tests: [tasks/backup/test_restore]
   without:
     - why: The brokers may start only once all of the tree is there.

@@ -1,6 +1,6 @@
 # What keeps an out-of-date inventory from deleting records or shutting out a peer.
 
-cluster/plan/consent.py:
+standfastctl/cluster/plan/consent.py:
   tests: [cluster/plan/test_consent]
   without:
     - why: A lower retention needs consent.
@@ -35,7 +35,7 @@ roles/consent.py:
       text: allow.missing(found)
       becomes: '""'
 
-cluster/settings/legal.py:
+standfastctl/cluster/settings/legal.py:
   tests: [cluster/plan/test_consent]
   without:
     - why: A listener's prefix does not override security.

@@ -30,7 +30,7 @@ templates/firewall/firewall.nft.j2:
       text: policy drop;
       becomes: policy accept;
 
-tasks/voters/move.py:
+standfastctl/tasks/voters/move.py:
   tests: [tasks/voters/test_move]
   without:
     - why: A voter that is about to leave reaches the others until it is stopped.

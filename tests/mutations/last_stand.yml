@@ -103,7 +103,7 @@ consumers/standfast/ensemble/command.py:
       text: put_aside(place, places.home, f"{to}/{place.parent.name}")
       becomes: place
 
-tasks/recovery/last_stand.py:
+standfastctl/tasks/recovery/last_stand.py:
   tests: [tasks/recovery/test_last_stand]
   without:
     - why: The silent machines are switched off before anything is narrowed.
@@ -113,14 +113,14 @@ tasks/recovery/last_stand.py:
       text: if not isinstance(after, Narrow) or after.dead != plan.dead
       becomes: if False
 
-tasks/recovery/fence.py:
+standfastctl/tasks/recovery/fence.py:
   tests: [tasks/recovery/test_last_stand]
   without:
     - why: A fence command that failed is not taken for a machine that is off.
       text: if done.returncode == 0
       becomes: if True
 
-tasks/recovery/rescue.py:
+standfastctl/tasks/recovery/rescue.py:
   tests: [tasks/recovery/test_rescue]
   without:
     - why: A rescue gives nothing up where a better copy has come back meanwhile.
@@ -130,7 +130,7 @@ tasks/recovery/rescue.py:
       text: client.set(path, json.dumps(after).encode(), stat.version)
       becomes: client.set(path, json.dumps(after).encode(), -1)
 
-tasks/recovery/rejoin.py:
+standfastctl/tasks/recovery/rejoin.py:
   tests: [tasks/recovery/test_rejoin]
   without:
     - why: Voters that are still out are marked before those that serve restart.

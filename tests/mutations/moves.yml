@@ -1,8 +1,8 @@
 # What guards data while hosts join, leave, reboot and are pruned.
 
-tasks/reassign/remove.py:
+standfastctl/tasks/reassignment/remove.py:
   tests:
-  - tasks/reassign/test_guards
+  - tasks/reassignment/test_guards
   without:
   - why: A host is drained before it is stopped.
     text: movement.run(lock)
@@ -23,9 +23,9 @@ tasks/reassign/remove.py:
     text: 'if why := _runs(movement, host):'
     becomes: 'if why := "":'
 
-tasks/reassign/movement.py:
+standfastctl/tasks/reassignment/movement.py:
   tests:
-  - tasks/reassign/test_movement
+  - tasks/reassignment/test_movement
   without:
   - why: What could not be read is no empty plan.
     text: 'if why := seen.registry.complaint or seen.topics.complaint:'
@@ -37,7 +37,7 @@ tasks/reassign/movement.py:
     text: guardians.findings(self.cluster, staying)
     becomes: '[]'
 
-cluster/maintenance/due.py:
+standfastctl/cluster/maintenance/due.py:
   tests:
   - cluster/maintenance/test_due
   without:
@@ -45,7 +45,7 @@ cluster/maintenance/due.py:
     text: not any(machine.runs
     becomes: not all(machine.runs
 
-tasks/roll/prune.py:
+standfastctl/tasks/roll/prune.py:
   tests:
   - tasks/roll/test_prune
   without:
@@ -56,7 +56,7 @@ tasks/roll/prune.py:
     text: _look(cluster, sets)[:2] != (there, [])
     becomes: 'False'
 
-tasks/voters/move.py:
+standfastctl/tasks/voters/move.py:
   tests:
   - tasks/voters/test_move
   without:
@@ -64,7 +64,7 @@ tasks/voters/move.py:
     text: 'if not questions.each(_members, {"": address}, ANSWER).get(""):'
     becomes: 'if True:'
 
-tasks/lock.py:
+standfastctl/tasks/lock.py:
   tests:
   - tasks/test_lock
   without:

@@ -1,7 +1,7 @@
 # What keeps each partition's copies while they move from broker to broker.
 
-tasks/reassign/movement.py:
-  tests: [tasks/reassign/test_movement]
+standfastctl/tasks/reassignment/movement.py:
+  tests: [tasks/reassignment/test_movement]
   without:
     - why: What is half-way when somebody interrupts is taken back.
       text: reassignments.begin(self._brokers(), dict.fromkeys(filled))
@@ -16,14 +16,14 @@ tasks/reassign/movement.py:
       text: in too_full(moves, room).items()
       becomes: in ()
 
-tasks/reassign/throttle.py:
-  tests: [tasks/reassign/test_throttle]
+standfastctl/tasks/reassignment/throttle.py:
+  tests: [tasks/reassignment/test_throttle]
   without:
     - why: Limits do not outlive the copies on their way.
       text: "finally:\n        lift(cluster)"
       becomes: "finally:\n        pass"
 
-cluster/reassignment/steps.py:
+standfastctl/cluster/reassignment/steps.py:
   tests: [cluster/reassignment/test_steps]
   without:
     - why: No broker goes while a topic needs it for its copies.

@@ -1,6 +1,6 @@
 # What keeps a new machine from harming the cluster whose dead one it replaces.
 
-cluster/replace/route.py:
+standfastctl/cluster/replace/route.py:
   tests: [cluster/replace/test_decide, tasks/replace/test_replace]
   without:
     - why: No empty broker starts whose number is the last one in sync of a partition.
@@ -31,14 +31,14 @@ cluster/replace/route.py:
       text: if lost and not discard
       becomes: if False
 
-cluster/recovery/losses.py:
+standfastctl/cluster/recovery/losses.py:
   tests: [cluster/status/test_way_back]
   without:
     - why: ZooKeeper's data from before a last stand that is gone do not lead.
       text: if not narrowed(machines.values()) and any(m.left_out for m in machines.values())
       becomes: if False
 
-cluster/replace/decide.py:
+standfastctl/cluster/replace/decide.py:
   tests: [cluster/replace/test_decide]
   without:
     - why: A voter that still follows the leader lives, whatever its address.
@@ -48,7 +48,7 @@ cluster/replace/decide.py:
       text: if stand and set(stand.topics) - single.keys()
       becomes: if False
 
-tasks/replace/replace.py:
+standfastctl/tasks/replace/replace.py:
   tests: [tasks/replace/test_replace]
   without:
     - why: Two machines of one number never vote side by side.
@@ -64,7 +64,7 @@ tasks/replace/replace.py:
       text: whole = not (last_stand(seen) or narrowed(seen.machines.values()))
       becomes: whole = True
 
-tasks/replace/host_key.py:
+standfastctl/tasks/replace/host_key.py:
   tests: [tasks/replace/test_host_key]
   without:
     - why: Another key than the one that was read on the machine is not taken.

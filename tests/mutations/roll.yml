@@ -1,6 +1,6 @@
 # What keeps a change from taking the cluster down: the gates of a roll, and what a deploy refuses.
 
-cluster/roll/gates.py:
+standfastctl/cluster/roll/gates.py:
   tests: [cluster/roll/test_gates, cluster/recovery/test_ensemble]
   without:
     - why: Nothing is restarted while one broker takes writes alone.
@@ -31,7 +31,7 @@ cluster/roll/gates.py:
       text: if host in seen.machines
       becomes: if True
 
-cluster/health/servers.py:
+standfastctl/cluster/health/servers.py:
   tests: [cluster/roll/test_gates, cluster/health/test_servers]
   without:
     - why: The min ISR is kept by the others, the broker itself does not count.
@@ -47,7 +47,7 @@ cluster/health/servers.py:
       text: if not apart
       becomes: if True
 
-cluster/roll/without.py:
+standfastctl/cluster/roll/without.py:
   tests: [cluster/roll/test_without]
   without:
     - why: Without a dead machine no voter is restarted whose vote the quorum needs.
@@ -60,14 +60,14 @@ cluster/roll/without.py:
       text: if name in cluster.without and host.broker_id in seen.brokers
       becomes: if False
 
-connect/inventory.py:
+standfastctl/connect/inventory.py:
   tests: [connect/test_inventory]
   without:
     - why: A machine that answers is not left out.
       text: if there := answer(found, found.without)
       becomes: if there := []
 
-tasks/roll/roll.py:
+standfastctl/tasks/roll/roll.py:
   tests: [tasks/roll/test_roll]
   without:
     - why: Each step waits for its gate.
@@ -88,7 +88,7 @@ tasks/roll/roll.py:
       text: raise Stopped(f"{step.name} is due again though it was made live
       becomes: print(f"{step.name} is due again though it was made live
 
-tasks/roll/step.py:
+standfastctl/tasks/roll/step.py:
   tests: [tasks/roll/test_step]
   without:
     - why: One healthy look is not enough.
@@ -129,15 +129,15 @@ inventory/hosts.py:
       text: '"ssh_strict_host_key_checking": "yes"'
       becomes: '"ssh_strict_host_key_checking": "accept-new"'
 
-connect/ssh.py:
+standfastctl/connect/ssh.py:
   tests: [../servers/test_sshsettings]
   without:
     - why: Nor does any other command.
       text: paramiko.RejectPolicy()
       becomes: paramiko.AutoAddPolicy()
 
-asking/ask.py:
-  tests: [asking/test_ask]
+standfastctl/queries/ask.py:
+  tests: [queries/test_ask]
   without:
     - why: Where the controller reaches no server, a machine that it reaches asks them.
       text: found |= theirs if theirs and not reached.is_set() else direct.result()
@@ -146,7 +146,7 @@ asking/ask.py:
       text: 'return complaint(str(error).removeprefix(f"{name}: "))'
       becomes: return {}
 
-cluster/files/readback.py:
+standfastctl/cluster/files/readback.py:
   tests: [cluster/files/test_readback]
   without:
     - why: No value of an inventory becomes a line of a properties file.
@@ -162,21 +162,21 @@ cluster/files/readback.py:
       text: '_same(name, {t["name"]: t.get("settings", {}) for t in found["topic"]}, rows)'
       becomes: pass
 
-tests/verify/own.py:
+standfastctl/verify/own.py:
   tests: [../servers/test_own_checks]
   without:
     - why: A user's own check never passes on a machine that cannot be asked.
       text: pytest.fail(f"{UNASKED}{error}", pytrace=False)
       becomes: return self.result(1, b"", "", "")
 
-tests/verify/outcome.py:
+standfastctl/verify/outcome.py:
   tests: [verify/test_table]
   without:
     - why: What cannot be set on a machine hides no failure beside it.
       text: wrong = [finding for finding in findings if finding.settable]
       becomes: wrong = []
 
-tasks/lock.py:
+standfastctl/tasks/lock.py:
   tests: [tasks/test_lock]
   without:
     - why: Of two rolls that begin at once one is refused.
@@ -199,7 +199,7 @@ roles/before.py:
       text: '*(last_stand.refusals(cluster(), _snapshot(machines)) if whole else []),'
       becomes: ''
 
-cluster/plan/refused.py:
+standfastctl/cluster/plan/refused.py:
   tests: [cluster/plan/test_upgrade, cluster/plan/test_refused]
   without:
     - why: No broker speaks a protocol that another one's Kafka does not know.

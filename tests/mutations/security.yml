@@ -5,7 +5,7 @@ consumers/standfast/clients.py:
     - why: Anybody in between could pass for a server of the cluster.
       text: context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
       becomes: context = ssl.SSLContext(ssl.PROTOCOL_TLS)
-connect/signing.py:
+standfastctl/connect/signing.py:
   tests: [standfast/test_identity]
   without:
     - why: An application could pass for a server.
@@ -17,20 +17,20 @@ consumers/standfast/probe/certificates.py:
     - why: A certificate that has ended would be believed for as long as its broker runs.
       text: believed.truncate(size)
       becomes: believed.flush()
-cluster/renewal/overview.py:
+standfastctl/cluster/renewal/overview.py:
   tests: [cluster/renewal/test_overview]
   without:
     - why: A server that still shows an old certificate would be called good.
       text: if other != own
       becomes: if other == own
-cluster/renewal/certificates.py:
+standfastctl/cluster/renewal/certificates.py:
   tests: [connect/test_authority]
   without:
     - why: A server would let in whomever a company's root signs.
       text: 1 if identity.address else None
       becomes: None
-cluster/plan/refused.py:
-  tests: [cluster/securing/test_stages]
+standfastctl/cluster/plan/refused.py:
+  tests: [cluster/secure/test_stages]
   without:
     - why: A deploy could leave out a stage on the way to TLS, and servers would not understand each other.
       text: abs(stage - cluster.stage) > most

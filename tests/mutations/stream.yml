@@ -68,7 +68,7 @@ consumers/standfast/collect/config.py:
       text: 'max_record_bytes: int = LARGEST_RECORD'
       becomes: 'max_record_bytes: int = 1_048_588'
 
-cluster/inventory/check_references.py:
+standfastctl/cluster/inventory/check_references.py:
   tests: [cluster/files/test_sink_keys]
   without:
     - why: A sink's authority is never ignored, and never missing where it verifies.

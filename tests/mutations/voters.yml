@@ -1,6 +1,6 @@
 # What keeps two leaders from being elected while the voters change.
 
-cluster/voters/steps.py:
+standfastctl/cluster/voters/steps.py:
   tests: [cluster/voters/test_steps]
   without:
     - why: One voter more or less at a time, so that majorities share one.
@@ -10,7 +10,7 @@ cluster/voters/steps.py:
       text: found = [now] if len(running) > 1 else []
       becomes: found = []
 
-tasks/voters/move.py:
+standfastctl/tasks/voters/move.py:
   tests: [tasks/voters/test_move]
   without:
     - why: A voter that goes is stopped for good before nobody knows of it any more.
@@ -20,7 +20,7 @@ tasks/voters/move.py:
       text: self.lead_elsewhere(voter, cluster)
       becomes: pass
 
-cluster/plan/refused.py:
+standfastctl/cluster/plan/refused.py:
   tests: [cluster/plan/test_refused]
   without:
     - why: A deploy alone changes no voters.

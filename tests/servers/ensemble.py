@@ -14,18 +14,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from asking import ask
-from cluster.files.layout import DATA, IDENTITIES, SNAPSHOTS, TRANSACTIONS
-from cluster.files.render import Artifact
-from cluster.files.templating import environment
-from cluster.model import Cluster
-from cluster.observed.seen import VoterSeen
-from cluster.observed.snapshot import snapshot
-from cluster.security import identities
-from cluster.settings.values import broker_settings, zookeeper_settings
-from connect import ROOT, authority
-from dist.artifacts import crypto_place
 from standfast.servers.ask import servers
+from standfastctl.archives.artifacts import crypto_place
+from standfastctl.cluster.files.layout import DATA, IDENTITIES, SNAPSHOTS, TRANSACTIONS
+from standfastctl.cluster.files.render import Artifact
+from standfastctl.cluster.files.templating import environment
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import VoterSeen
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.security import identities
+from standfastctl.cluster.settings.values import broker_settings, zookeeper_settings
+from standfastctl.connect import ROOT, authority
+from standfastctl.queries import ask
 
 ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")

@@ -9,15 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.difference import properties
-from cluster.files.render import file_sets
-from cluster.health.machines import kernel
-from cluster.observed.seen import Sysctl
-from cluster.releases import RELEASES
-from connect import ROOT
 from roles.base import clock, load_sysctl
 from roles.base.facts import Kind, KindOf
 from roles.monitor import check_routes
+from standfastctl.cluster.files.difference import properties
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.health.machines import kernel
+from standfastctl.cluster.observed.seen import Sysctl
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.connect import ROOT
 from tests.unit.cluster.files.test_entrances import WALL
 from tests.unit.roles.test_monitor import shell
 from tests.unit.verify_base import ARTIFACTS, lab, machine

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.entrances import admitted, entrances
-from cluster.model import Cluster
-from drills.faults import cuts
+from standfastctl.cluster.files.entrances import admitted, entrances
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.faults import cuts
 from tests.unit.cluster.files.test_entrances import (
     CLIENT,
     CONTROLLER,

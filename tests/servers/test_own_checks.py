@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from standfastctl.verify import __main__ as verify
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, acting_on, make_key
-from tests.verify import __main__ as verify
 
 Results = dict[tuple[str, str], tuple[str, str]]
 Verify = Callable[[str], tuple[int, Results, str]]

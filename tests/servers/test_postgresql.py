@@ -19,7 +19,6 @@ from typing import Any
 import psycopg
 import pytest
 
-from cluster.files import readback
 from standfast.__main__ import main
 from standfast.collect.try_sink import attempt
 from standfast.errors import Failure
@@ -28,6 +27,7 @@ from standfast.sinks import postgresql, schema
 from standfast.sinks.base import Raced, Refused, TooSlow, Unavailable
 from standfast.sinks.judging import Written
 from standfast.sinks.postgresql import PostgresSink
+from standfastctl.cluster.files import readback
 from tests.unit.standfast.collect.test_config import GOOD
 from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, record, version_1
 

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import pytest
 
-from cluster.model import Cluster, Ports, PostgresqlSink
+from standfastctl.cluster.model import Cluster, Ports, PostgresqlSink
+from standfastctl.verify import preflight
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, acting_on, make_key
-from tests.verify import preflight
 
 # A systemd that knows none of the units that it is asked for.
 SYSTEMCTL = """#!/bin/sh

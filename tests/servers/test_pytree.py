@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.model import Script
-from dist import archive, artifacts, pytree
-from dist.errors import BuildError
+from standfastctl.archives import archive, artifacts, pytree
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.model import Script
 
 
 def _wheel(folder: Path, name: str, version: str, *needs: str, kind: str = "py3-none-any") -> str:

@@ -14,8 +14,8 @@ from standfast.collect.config import SinkConfig
 from standfast.collect.try_sink import attempt
 from standfast.errors import Failure
 from standfast.sinks.postgresql import PostgresSink
+from standfastctl.verify.sink_link import lacking
 from tests.servers.test_postgresql import NOBODY
-from tests.verify.sink_link import lacking
 
 
 @pytest.fixture(scope="module")

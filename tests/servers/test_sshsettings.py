@@ -14,13 +14,13 @@ from typing import NamedTuple
 
 import pytest
 
-import connect
-import sshsettings
-from cluster.inventory.load import load
-from cluster.model import Cluster
+from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import sshsettings
+from standfastctl.verify import machines
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, acting_on, make_key
-from tests.verify import machines
 
 
 class Lab(NamedTuple):

@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from cluster.recovery.partitions import Copy
-from cluster.recovery.tree import CLUSTER, restored
-from drills.wait import NotYet, wait_until
 from standfast.on_disk import copies
 from standfast.servers import questions
-from tasks.backup import tree
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.recovery.partitions import Copy
+from standfastctl.cluster.recovery.tree import CLUSTER, restored
+from standfastctl.drills.wait import NotYet, wait_until
+from standfastctl.tasks.backup import tree
 from tests.servers.ensemble import Servers, local
 from tests.unit.verify_base import lab
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-import connect
+from standfastctl import connect
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, make_key
 
@@ -24,7 +24,7 @@ exec /bin/bash -c "$script" "$@"
 """
 HOLD = """
 import sys, connect
-from tasks.lock import Held, Lock
+from standfastctl.tasks.lock import Held, Lock
 try:
     with Lock(connect.cluster(), connect.cluster().present, sys.argv[1]):
         print("locked", flush=True)
@@ -35,7 +35,7 @@ except Held as error:
 # A deploy that tells of each sign of life, and then asks its user.
 ASKS = """
 from roles import before
-from tasks import lock
+from standfastctl.tasks import lock
 import paramiko
 lock.BEAT = 0.05
 send = paramiko.Channel.sendall

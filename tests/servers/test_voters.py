@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from cluster.health import servers as health
-from cluster.model import Cluster
-from cluster.recovery.ensemble import Refused
-from cluster.voters.between import voters_of, with_voters
-from cluster.voters.steps import steps
 from standfast import clients
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.voters.between import voters_of, with_voters
+from standfastctl.cluster.voters.steps import steps
 from tests.servers.ensemble import Ensemble, local, until, voters
 from tests.unit.verify_base import lab
 

@@ -9,9 +9,9 @@ from typing import Any
 
 import yaml
 
-from cluster.inventory.load import load
-from cluster.model import Cluster
-from cluster.problems import InventoryError
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.problems import InventoryError
 
 BASE = """
 name: test

@@ -13,7 +13,7 @@ ALONE = ("unshare", "--map-root-user", "--net")  # root in there, whoever runs t
 # argv: the machine's address, the others' addresses, the rules, what to do.
 CABLE = """
 import json, os, subprocess, sys, time
-from asking import knock
+from standfastctl.queries import knock
 
 own, others, rules, what = json.loads(sys.argv[1])
 run = lambda *words, **more: subprocess.run(words, check=True, **more)

@@ -5,15 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from cluster.files.layout import DATA
-from cluster.observed.seen import Snapshot
 from standfast.metrics.text import Sample, parsed, sample, text
 from standfast.page.sight import Sight
 from standfast.probe import cluster_figures as figures
 from standfast.probe.cluster_alarms import Seen
 from standfast.servers.questions import Partition
 from standfast.timeline.events import event
-from tasks.monitoring import gather
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.tasks.monitoring import gather
 from tests.unit import snapshots_base as captured
 
 CONFIG = gather.config(captured.LAB)

@@ -12,11 +12,11 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from cluster.model import UNITS
-from cluster.observed.seen import Snapshot
-from cluster.observed.snapshot import snapshot
-from cluster.roll.due import due, not_staged
-from cluster.status.verdict import Verdict, verdict
+from standfastctl.cluster.model import UNITS
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll.due import due, not_staged
+from standfastctl.cluster.status.verdict import Verdict, verdict
 from tests.unit import verify_base
 
 FOLDER = Path(__file__).with_name("snapshots")

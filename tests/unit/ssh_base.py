@@ -17,12 +17,11 @@ from typing import ClassVar
 import paramiko
 import pytest
 
-import connect
-import sshsettings
-from cluster.model import Cluster
-from connect import ssh
 from standfast import deadlines
-from tests.verify import machines
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import ssh, sshsettings
+from standfastctl.verify import machines
 
 # In place of a sudo, which not every machine has; it wants a password where `sudo.asks` lies there.
 SUDO = """#!/bin/sh

@@ -53,6 +53,7 @@ def imports(path: Path) -> Iterator[str]:
             found = [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
             found = [f"{node.module}.{alias.name}" for alias in node.names]
+        found = [name.removeprefix("standfastctl.") for name in found]
         yield from (name for name in found if name.split(".")[0] in OTHERS)
 
 
@@ -79,7 +80,7 @@ def test_every_import_is_one_that_the_page_allows() -> None:
     [
         ("cluster.settings.values", "cluster.status.verdict"),
         ("cluster.model", "cluster.settings.values"),
-        ("cluster.model", "asking.ask"),
+        ("cluster.model", "queries.ask"),
         ("standfast.clients", "standfast.feed.Feed"),
     ],
 )
@@ -88,7 +89,7 @@ def test_an_import_that_leads_back_up_is_not_allowed(importer: str, imported: st
     assert not may_import(importer, imported)
 
 
-@pytest.mark.parametrize("package", ["cluster", "consumers/standfast", "tasks"])
+@pytest.mark.parametrize("package", ["standfastctl/cluster", "consumers/standfast", "standfastctl/tasks"])
 def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(package: str) -> None:
     folder = ROOT / package
     beside = sorted(path.name for path in folder.iterdir() if path.is_file())

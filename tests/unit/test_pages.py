@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import connect
+from standfastctl import connect
 
 PAGES = [*connect.ROOT.glob("*.md"), *connect.ROOT.glob("docs/*.md")]
 

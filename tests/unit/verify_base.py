@@ -8,13 +8,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from cluster.fields import ROOT
-from cluster.files import unitfile
-from cluster.files.layout import DATA
-from cluster.files.render import Artifact, Artifacts, FileSet, file_sets
-from cluster.inventory.load import load
-from cluster.model import Cluster, Host, Voter
-from cluster.observed.seen import (
+from standfastctl.cluster.files import unitfile
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster, Host, Voter
+from standfastctl.cluster.observed.seen import (
     DiskSeen,
     FileSeen,
     FolderSeen,
@@ -29,7 +28,8 @@ from cluster.observed.seen import (
     TopicsSeen,
     VoterSeen,
 )
-from tests.verify import machines
+from standfastctl.connect import ROOT
+from standfastctl.verify import machines
 
 GB = 10**9
 ARTIFACTS = Artifacts(

@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 from functools import cache
 from itertools import combinations
 
-from cluster.observed import seen as shapes
-from cluster.observed.seen import BARE, Narrowed, Partition, Snapshot
-from cluster.recovery import ensemble, losses
-from cluster.recovery.partitions import Copy, Election, Stranded, election
-from cluster.recovery.under_way import latest
-from cluster.replace.route import Loss, Route, route
+from standfastctl.cluster.observed import seen as shapes
+from standfastctl.cluster.observed.seen import BARE, Narrowed, Partition, Snapshot
+from standfastctl.cluster.recovery import ensemble, losses
+from standfastctl.cluster.recovery.partitions import Copy, Election, Stranded, election
+from standfastctl.cluster.recovery.under_way import latest
+from standfastctl.cluster.replace.route import Loss, Route, route
 from tests.unit import verify_base
 
 UP, OFF, DESTROYED, REKEYED, EMPTY = "up", "off", "destroyed", "rekeyed", "empty"

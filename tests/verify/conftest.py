@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from dist.artifacts import artifacts
-from dist.errors import BuildError
-from tests.verify import machines
-from tests.verify.looks import Looks
+from standfastctl import connect
+from standfastctl.archives.artifacts import artifacts
+from standfastctl.archives.errors import BuildError
+from standfastctl.verify import machines
+from standfastctl.verify.looks import Looks
 
 GROUPS = (
     "services", "files", "security", "ensemble", "brokers", "topics", "machine", "metrics", "own",

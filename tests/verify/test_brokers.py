@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import connect
-from cluster.health import servers as health
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
+from standfastctl import connect
+from standfastctl.cluster.health import servers as health
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
 
 
 def test_exactly_the_inventorys_brokers_are_registered(looks: Looks) -> None:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import connect
-from tests.verify.canary import landed
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
+from standfastctl import connect
+from standfastctl.verify.canary import landed
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
 
 
 def test_a_record_through_each_broker_arrives_once(

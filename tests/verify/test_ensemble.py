@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import connect
-from cluster.health import servers as health
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
+from standfastctl import connect
+from standfastctl.cluster.health import servers as health
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
 
 
 def test_one_voter_leads_and_all_others_follow_in_sync(looks: Looks) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import connect
-from cluster.health import services as health
-from tests.verify import machines
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
+from standfastctl import connect
+from standfastctl.cluster.health import services as health
+from standfastctl.verify import machines
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
 
 
 def test_the_files_equal_what_the_inventory_renders(looks: Looks, managed: str) -> None:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import connect
-from cluster.files.layout import DATA
-from cluster.health import machines as health
-from cluster.health.finding import Finding
-from cluster.model import PostgresqlSink
-from tests.verify import machines
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold, unasked
+from standfastctl import connect
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.health import machines as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import PostgresqlSink
+from standfastctl.verify import machines
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold, unasked
 
 
 def test_no_clock_is_off_by_more_than_half_a_second(looks: Looks, machine: str) -> None:

@@ -7,17 +7,17 @@ import time
 from collections.abc import Callable
 from functools import cache
 
-import connect
-from cluster.files.entrances import listens
-from cluster.files.layout import IDENTITIES
-from cluster.health import metrics as health
-from cluster.health.finding import Finding
-from cluster.health.machines import monitor_ports
-from cluster.monitoring.rules import SCRAPE
 from standfast.supervision import turns
-from tests.verify import machines
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold, unasked
+from standfastctl import connect
+from standfastctl.cluster.files.entrances import listens
+from standfastctl.cluster.files.layout import IDENTITIES
+from standfastctl.cluster.health import metrics as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.health.machines import monitor_ports
+from standfastctl.cluster.monitoring.rules import SCRAPE
+from standfastctl.verify import machines
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold, unasked
 
 # On the machine itself: the controller may reach it over SSH alone.
 GET = f"""

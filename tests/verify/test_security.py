@@ -7,15 +7,15 @@ from datetime import UTC, datetime
 
 import pytest
 
-import connect
-from cluster.health.finding import Finding
-from cluster.renewal.certificates import due
-from cluster.security.identities import SERVERS, of_machine, operator
-from connect import authority
-from tests.verify import enforced, sink_link
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
-from tests.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
+from standfastctl import connect
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.renewal.certificates import due
+from standfastctl.cluster.security.identities import SERVERS, of_machine, operator
+from standfastctl.connect import authority
+from standfastctl.verify import enforced, sink_link
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
+from standfastctl.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
 
 
 def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:

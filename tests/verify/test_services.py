@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 
-import connect
-from cluster.files.layout import KAFKA, ZOOKEEPER
-from cluster.health import services as health
-from cluster.roll.commands import sh
-from tests.verify import machines
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold, unasked
+from standfastctl import connect
+from standfastctl.cluster.files.layout import KAFKA, ZOOKEEPER
+from standfastctl.cluster.health import services as health
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.verify import machines
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold, unasked
 
 
 def test_every_service_runs_and_will_after_a_boot(looks: Looks, managed: str) -> None:

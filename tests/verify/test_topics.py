@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import connect
-from cluster.health import servers as health
-from cluster.health.finding import Finding
-from cluster.observed.seen import TopicsSeen
-from tasks.plan.topics import differences
-from tests.verify.looks import Looks
-from tests.verify.outcome import hold
+from standfastctl import connect
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed.seen import TopicsSeen
+from standfastctl.tasks.plan.topics import differences
+from standfastctl.verify.looks import Looks
+from standfastctl.verify.outcome import hold
 
 
 def with_settings(looks: Looks) -> TopicsSeen:

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from connect import ROOT
-from drills.wait import LONG, wait_until
 from standfast.page import draw
 from standfast.page.serve import Server
+from standfastctl.connect import ROOT
+from standfastctl.drills.wait import LONG, wait_until
 from tests.servers.monitoring.browser import Browser, chromium
 from tests.unit.page_base import CONFIG, sight
 

@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 import yaml
 
-import connect
-from cluster.files.render import file_sets
-from cluster.files.templating import as_yaml
-from cluster.monitoring.agent import beans
-from cluster.monitoring.rules import RAISED, Alarm, alarms, rules
 from standfast import textfile
 from standfast.metrics.text import CATALOGUE, Sample, parsed, sample, text
-from tasks.monitoring import scrape_config
+from standfastctl import connect
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.files.templating import as_yaml
+from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring.rules import RAISED, Alarm, alarms, rules
+from standfastctl.tasks.monitoring import scrape_config
 from tests.unit.verify_base import ARTIFACTS, lab
 
 PROMTOOL = connect.ROOT / "build/promtool"

@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 
-import connect
-from cluster.files.render import file_sets
-from cluster.model import Application, Cluster, Security
-from cluster.security import identities
-from connect import authority
-from drills.wait import wait_until
 from standfast import clients
 from standfast.servers import questions
 from standfast.topics import command as topics
+from standfastctl import connect
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Application, Cluster, Security
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.drills.wait import wait_until
 from tests.servers.ensemble import Servers, local
 from tests.unit.verify_base import ARTIFACTS, lab
 

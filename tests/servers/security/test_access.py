@@ -11,17 +11,17 @@ from confluent_kafka import KafkaException, ThrottleEvent
 from confluent_kafka.admin import NewTopic
 from kazoo.security import OPEN_ACL_UNSAFE
 
-import connect
-from cluster.model import Cluster, Security
-from cluster.security import identities
-from connect import authority
 from standfast import clients
 from standfast.servers import questions
-from tasks.backup import tree
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.tasks.backup import tree
+from standfastctl.verify.strangers import SRVR, VERSIONS, kept_out, let_in
 from tests.drills.intruder import open_nodes
 from tests.servers.ensemble import Servers
 from tests.servers.security.conftest import PASSWORD, converge, mode, registered, sent
-from tests.verify.strangers import SRVR, VERSIONS, kept_out, let_in
 
 
 def read(cluster: Cluster, topic: str, group: str) -> str:

@@ -20,11 +20,6 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-import connect
-from cluster.model import Cluster
-from cluster.security.identities import principal
-from connect import authority
-from drills.wait import wait_until
 from standfast import clients
 from standfast.collect.dead_letters import DeadLetters
 from standfast.feed import Feed, RecordRefused, sender
@@ -32,7 +27,12 @@ from standfast.feed.ledger import read_ledger
 from standfast.feed.outgoing import Outgoing
 from standfast.ranges import Ranges
 from standfast.records import SEQUENCE_HEADER
-from tasks.audit.into import IntoTopic
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.security.identities import principal
+from standfastctl.connect import authority
+from standfastctl.drills.wait import wait_until
+from standfastctl.tasks.audit.into import IntoTopic
 from tests.servers.security.conftest import PATIENCE
 from tests.unit.standfast.sinks.sinks_base import record
 

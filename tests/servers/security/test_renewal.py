@@ -14,18 +14,18 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import NewTopic
 
-import connect
-from cluster.files.layout import SETS
-from cluster.model import UNITS, Cluster, Security
-from cluster.security import identities
-from connect import authority
-from drills.wait import wait_until
 from standfast import clients
 from standfast.probe import certificates
 from standfast.servers import ask, ask_kafka, deregister
 from standfast.servers.local import Server
-from tasks import lock
-from tasks.identity import certs, look, renew, succession
+from standfastctl import connect
+from standfastctl.cluster.files.layout import SETS
+from standfastctl.cluster.model import UNITS, Cluster, Security
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.drills.wait import wait_until
+from standfastctl.tasks import lock
+from standfastctl.tasks.identity import certs, look, renew, succession
 from tests.servers.ensemble import Servers
 from tests.servers.security.conftest import PATIENCE, mode, registered, sent
 from tests.unit.company_base import company

@@ -8,18 +8,18 @@ from dataclasses import astuple, replace
 
 import pytest
 
-from cluster.recovery.access import with_access
-from cluster.security import identities
-from cluster.security.grants import grants
-from cluster.security.quotas import quotas as wanted
-from drills.wait import wait_until
 from standfast.gate import broker
 from standfast.on_disk import small_files
 from standfast.servers import quotas
 from standfast.servers.grants import enforced
-from tasks.backup import tree
+from standfastctl.cluster.recovery.access import with_access
+from standfastctl.cluster.security import identities
+from standfastctl.cluster.security.grants import grants
+from standfastctl.cluster.security.quotas import quotas as wanted
+from standfastctl.drills.wait import wait_until
+from standfastctl.tasks.backup import tree
+from standfastctl.verify.strangers import kept_out
 from tests.servers.security.conftest import PASSWORD, PATIENCE, converge, registered, sent
-from tests.verify.strangers import kept_out
 
 pytestmark = pytest.mark.drill
 

@@ -3,13 +3,13 @@
 import pytest
 from confluent_kafka import KafkaError
 
-import connect
-from drills.wait import wait_until
 from standfast import clients
 from standfast.servers import passwords
 from standfast.supervision import turns
+from standfastctl import connect
+from standfastctl.drills.wait import wait_until
+from standfastctl.verify.strangers import kept_out
 from tests.servers.security.conftest import PASSWORD, PATIENCE, QUICK, sent, serve
-from tests.verify.strangers import kept_out
 
 pytestmark = pytest.mark.drill
 SESSION = 3  # seconds

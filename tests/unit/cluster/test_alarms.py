@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from cluster.monitoring import __main__ as pages
-from cluster.monitoring.rules import alarms
 from standfast.probe.cluster_alarms import STATES, State
+from standfastctl.cluster.monitoring import __main__ as pages
+from standfastctl.cluster.monitoring.rules import alarms
 
 ROWS = {one.cause: one for one in alarms() if one.own and one.cause != "other"}
-CODE = Path(pages.ROOT, "consumers", "standfast")
+CODE = Path(pages.HOME, "consumers", "standfast")
 # Which argument of which function is an alarm's cause.
 RAISING = {"alarm": 0, "over": 0, "held.tell": 1, "held.over": 1}
 LINE = re.compile(r"(?:alarm|over) ([\w.-]+): ")  # of who writes to the system's log itself
@@ -98,7 +98,7 @@ def test_a_link_of_the_table_leads_somewhere() -> None:
     for row in alarms():
         for target in re.findall(r"\]\(([^)]+)\)", row.do):
             name, _, anchor = target.partition("#")
-            page = (pages.ROOT / "docs" / name).read_text()
+            page = (pages.HOME / "docs" / name).read_text()
             heads = re.findall(r"^#+ (.+)$", page, re.M)
             known = {re.sub(r"[^\w -]", "", head).lower().replace(" ", "-") for head in heads}
             assert anchor in known, target

@@ -8,17 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.difference import SERVER, properties
-from cluster.files.render import FileSet, file_sets
-from cluster.health import machines as health
-from cluster.model import Cluster
-from cluster.observed.seen import Listener, ProcessSeen, Registry, Snapshot, TopicsSeen
-from cluster.preflight.preflight import places
-from cluster.settings.values import demand
-from cluster.status.explain import Explain
-from cluster.status.overview import overview
 from standfast.probe.cluster_alarms import Seen, away
 from standfast.servers import local
+from standfastctl.cluster.files.difference import SERVER, properties
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.health import machines as health
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Listener, ProcessSeen, Registry, Snapshot, TopicsSeen
+from standfastctl.cluster.preflight.preflight import places
+from standfastctl.cluster.settings.values import demand
+from standfastctl.cluster.status.explain import Explain
+from standfastctl.cluster.status.overview import overview
 from tests.unit import verify_base
 from tests.unit.inventory_base import loaded
 from tests.unit.verify_base import ARTIFACTS

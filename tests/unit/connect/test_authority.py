@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from cluster import fields
-from cluster.model import Cluster, Security
-from cluster.renewal import certificates
-from cluster.renewal.certificates import foreign, wrong
-from cluster.security import identities
-from cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
-from connect import authority
-from connect.authority import Authority
+from standfastctl.cluster import fields
+from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.renewal import certificates
+from standfastctl.cluster.renewal.certificates import foreign, wrong
+from standfastctl.cluster.security import identities
+from standfastctl.cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
+from standfastctl.connect import authority
+from standfastctl.connect.authority import Authority
 from tests.unit.company_base import company
 from tests.unit.inventory_base import loaded
 

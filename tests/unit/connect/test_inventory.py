@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from connect import inventory, ssh
 from standfast.servers import questions
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import inventory, ssh
 from tests.unit import verify_base
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from jinja2 import DictLoader, Environment
 
-from cluster.files import templating
-from connect.quick import Compiled
+from standfastctl.cluster.files import templating
+from standfastctl.connect.quick import Compiled
 
 
 def rendered(folder: Path, text: str, word: str = "old") -> str:

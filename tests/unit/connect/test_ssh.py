@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-import connect
 from standfast import deadlines
+from standfastctl import connect
 from tests.unit import verify_base
 from tests.unit.ssh_base import acting_on
 

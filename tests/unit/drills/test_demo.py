@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from cluster.inventory.load import load
-from drills.closing import closing_table, ladder_table, try_next
-from drills.deploys import STAGE
-from drills.history import Pause
-from drills.result import Fault, Result, in_sink
-from drills.screen import Screen
+from standfastctl.cluster.inventory.load import load
+from standfastctl.drills.closing import closing_table, ladder_table, try_next
+from standfastctl.drills.deploys import STAGE
+from standfastctl.drills.history import Pause
+from standfastctl.drills.result import Fault, Result, in_sink
+from standfastctl.drills.screen import Screen
 from tests.unit.drills.test_result import ledger, tally
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -92,7 +92,7 @@ def test_a_deploys_stages_are_told_apart() -> None:
 
 def test_an_inventory_that_is_no_lab_is_refused() -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "drills.demo"],
+        [sys.executable, "-m", "standfastctl.drills.demo"],
         cwd=ROOT,
         env={**os.environ, "INVENTORY": "inventory/production.example.yml"},
         capture_output=True,

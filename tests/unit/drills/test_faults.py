@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 from confluent_kafka import TopicPartition
 
-import connect
-from drills.faults import KINDS, NOT_HERE, counted, cuts, damage, mistakes
-from drills.ground import Entry
-from drills.judge import ladder
-from drills.plan import Planned
-from drills.seen import java_hash
 from standfast import clients
 from standfast.records import headers_of
+from standfastctl import connect
+from standfastctl.drills.faults import KINDS, NOT_HERE, counted, cuts, damage, mistakes
+from standfastctl.drills.ground import Entry
+from standfastctl.drills.judge import ladder
+from standfastctl.drills.plan import Planned
+from standfastctl.drills.seen import java_hash
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
 

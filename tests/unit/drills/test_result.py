@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from drills.result import Result, in_sink
-from drills.wait import NotYet, Overdue, wait_until
 from standfast.feed.ledger import Ledger
 from standfast.ranges import Ranges
+from standfastctl.drills.result import Result, in_sink
+from standfastctl.drills.wait import NotYet, Overdue, wait_until
 
 FEED = "drill-1"
 

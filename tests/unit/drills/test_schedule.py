@@ -6,9 +6,9 @@ from collections import Counter
 
 import pytest
 
-from drills.faults import KINDS, counted, matrix
-from drills.plan import Names
-from drills.schedule import flat, lasts, schedule
+from standfastctl.drills.faults import KINDS, counted, matrix
+from standfastctl.drills.plan import Names
+from standfastctl.drills.schedule import flat, lasts, schedule
 
 NAMES = Names(
     ("kafka1", "kafka2", "kafka3"),

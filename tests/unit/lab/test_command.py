@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from lab import __main__ as command
-from lab import require
-from lab.plan import REPOSITORY
-from lab.shell import LabError, run, together, wait_until
+from standfastctl.lab import __main__ as command
+from standfastctl.lab import require
+from standfastctl.lab.shell import LabError, run, together, wait_until
+from standfastctl.paths import PROJECT
 
 INVENTORY = "lab: nosuchlab\nhosts: {one: {address: 198.18.200.11}}\n"
 
 
 def lab(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "lab", *arguments],
-        cwd=REPOSITORY, capture_output=True, text=True, timeout=60, check=False,
+        [sys.executable, "-m", "standfastctl.lab", *arguments],
+        cwd=PROJECT, capture_output=True, text=True, timeout=60, check=False,
         env={**os.environ, "INVENTORY": "inventory/lab.yml"},
     )  # fmt: skip
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from lab import host
-from lab.shell import LabError
+from standfastctl.lab import host
+from standfastctl.lab.shell import LabError
 
 
 @pytest.fixture

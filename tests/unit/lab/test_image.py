@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster.releases import RELEASES
-from lab import image
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.lab import image
 
 DEB822 = """\
 Types: deb deb-src

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.sizes import parse_size
-from lab import plan as plans
-from lab.shell import LabError
+from standfastctl.cluster.sizes import parse_size
+from standfastctl.lab import plan as plans
+from standfastctl.lab.shell import LabError
 
 HOSTS = "hosts: {one: {address: 198.18.5.11}}\n"
 
@@ -118,9 +118,9 @@ def test_a_hardened_host_lets_nobody_in_at_the_address_of_its_servers(tmp_path: 
 
 
 def test_the_inventory_that_ships_is_a_lab() -> None:
-    plan = plans.load(plans.REPOSITORY / "inventory" / "lab.yml")
+    plan = plans.load(plans.PROJECT / "inventory" / "lab.yml")
     assert plan.name == "standfast"
-    assert plan.folder == plans.REPOSITORY / "build" / "lab"
+    assert plan.folder == plans.PROJECT / "build" / "lab"
     assert {"kafka1", "kafka2", "kafka3", "witness1", "witness2", "db1"} == {
         machine.name for machine in plan.machines
     }

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 from pyinfra.api.exceptions import DeployError
 
-from cluster.observed.seen import MachineSeen
 from roles import before
-from tasks.deploy import PART, Part
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.tasks.deploy import PART, Part
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

@@ -11,12 +11,12 @@ import pytest
 from pyinfra.api.exceptions import DeployError
 
 import roles
-from cluster.files.render import FileSet
-from cluster.model import Firewall
-from cluster.observed.seen import FirewallSeen
 from roles import firewall
 from roles.firewall.facts import CameFrom
 from roles.firewall.operations import is_kept, keeping, loading
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Firewall
+from standfastctl.cluster.observed.seen import FirewallSeen
 from tests.unit.network_base import alone
 from tests.unit.verify_base import lab, machine, set_seen
 

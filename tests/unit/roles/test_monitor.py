@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.render import FileSet
 from roles.monitor import check_routes, or_roll_back
+from standfastctl.cluster.files.render import FileSet
 
 
 def shell(command: str, folder: Path, **tools: str) -> subprocess.CompletedProcess[str]:
@@ -34,7 +34,7 @@ def test_routes_that_amtool_rejects_stop_the_deploy_and_are_not_quoted(tmp_path:
 def test_a_service_that_does_not_come_up_is_rolled_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, code: int
 ) -> None:
-    monkeypatch.setattr("cluster.roll.commands.SETS", str(tmp_path))
+    monkeypatch.setattr("standfastctl.cluster.roll.commands.SETS", str(tmp_path))
     (tmp_path / "a").mkdir()
     (tmp_path / "a/current").symlink_to("new")
     command = or_roll_back(f"exit {code}", FileSet("a", "a.service", "u", {}), "old")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.maintenance.commands import UPDATE, unlocked
+from standfastctl.cluster.maintenance.commands import UPDATE, unlocked
 
 
 @pytest.fixture

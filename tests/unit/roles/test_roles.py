@@ -21,11 +21,6 @@ from pyinfra.api.command import StringCommand
 from pyinfra.connectors.util import make_unix_command
 from pyinfra.context import ctx_config
 
-import connect
-from cluster.files.render import Artifact, FileSet
-from cluster.observed.seen import MachineSeen, SetSeen
-from cluster.roll import commands as rolled
-from dist.archive import sha256
 from roles import Outputs
 from roles.archives.operations import commands as unpacking
 from roles.consumers import operations
@@ -33,6 +28,11 @@ from roles.sets.operations import RELOAD, archive, bring_up, together, unpack
 from roles.topics import operations as topics
 from roles.topics.facts import TopicDifferences
 from roles.zookeeper.facts import Voter, VoterState, may_bootstrap
+from standfastctl import connect
+from standfastctl.archives.archive import sha256
+from standfastctl.cluster.files.render import Artifact, FileSet
+from standfastctl.cluster.observed.seen import MachineSeen, SetSeen
+from standfastctl.cluster.roll import commands as rolled
 from tests.unit.verify_base import machine, sets
 
 EMPTY, FULL = VoterState(), VoterState(number=1, has_data=True)

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.model import Cluster, Security
-from cluster.security.identities import OWN, SERVERS, Identity, operator
-from connect import authority
 from standfast import clients
 from standfast.errors import UserError
+from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.security.identities import OWN, SERVERS, Identity, operator
+from standfastctl.connect import authority
 from tests.unit.inventory_base import loaded
 from tests.unit.verify.test_strangers import server
 

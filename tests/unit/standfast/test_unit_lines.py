@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.render import file_sets
-from cluster.files.unitfile import directives
-from cluster.inventory.load import load
 from standfast import __main__
 from standfast.gate import voter
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.files.unitfile import directives
+from standfastctl.cluster.inventory.load import load
 from tests.unit.cluster.files.test_render import ARTIFACTS, ROOT
 
 LINES = [

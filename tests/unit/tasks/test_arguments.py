@@ -7,7 +7,7 @@ from fabric.main import make_program
 from invoke import Collection
 
 import fabfile
-from tasks import arguments
+from standfastctl.tasks import arguments
 
 
 def mistake(line: str) -> str | None:

@@ -9,12 +9,11 @@ from pathlib import Path
 
 import pytest
 
-import connect
-import tasks
-from cluster.model import Cluster
 from roles import before
-from tasks import lock
-from tasks.lock import Held, Lock
+from standfastctl import connect, tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.tasks import lock
+from standfastctl.tasks.lock import Held, Lock
 from tests.unit import verify_base
 from tests.unit.kafka_base import until
 

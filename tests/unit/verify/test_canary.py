@@ -6,12 +6,12 @@ import struct
 
 import pytest
 
-import connect
 from standfast import clients
 from standfast.servers import questions
+from standfastctl import connect
+from standfastctl.verify.canary import CODECS, Flight, _send
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
-from tests.verify.canary import CODECS, Flight, _send
 
 FETCH, NUMBERS = 1, {"snappy": 2, "zstd": 4}  # the request, and the codecs in a batch's attributes
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.health.machines import clock
+from standfastctl.cluster.health.machines import clock
+from standfastctl.verify import machines
 from tests.unit.verify_base import lab
-from tests.verify import machines
 
 LAB = lab()
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import astuple, replace
 
-from cluster.model import Security
-from cluster.security.grants import grants
 from standfast.servers.grants import Grant
+from standfastctl.cluster.model import Security
+from standfastctl.cluster.security.grants import grants
+from standfastctl.verify.enforced import findings
 from tests.unit.verify_base import lab
-from tests.verify.enforced import findings
 
 
 def test_each_broker_is_judged_by_its_own_cache(tmp_path):

@@ -11,11 +11,10 @@ from typing import Any
 
 import pytest
 
-from asking import knock, survey
-from cluster.observed.seen import Listener, MachineSeen, SetSeen
-from cluster.plan import occupied
-from cluster.preflight.preflight import CHECKS, Seen, Survey, same_files
-from cluster.preflight.reach import (
+from standfastctl.cluster.observed.seen import Listener, MachineSeen, SetSeen
+from standfastctl.cluster.plan import occupied
+from standfastctl.cluster.preflight.preflight import CHECKS, Seen, Survey, same_files
+from standfastctl.cluster.preflight.reach import (
     CONTROLLER,
     OPEN,
     REFUSED,
@@ -25,6 +24,7 @@ from cluster.preflight.reach import (
     reached,
     silent,
 )
+from standfastctl.queries import knock, survey
 from tests.unit.verify_base import lab, machine, sets
 
 PLAIN = Survey(0o022, (), "", False, "", True, "", "127.0.0.1 localhost\n")

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from standfastctl.verify import machines, sink_link
 from tests.unit.inventory_base import loaded
-from tests.verify import machines, sink_link
 
 
 def check(tmp_path, monkeypatch, answer):

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.security.identities import OWN, SERVERS, Identity
-from connect import authority
+from standfastctl.cluster.security.identities import OWN, SERVERS, Identity
+from standfastctl.connect import authority
+from standfastctl.verify import strangers
+from standfastctl.verify.strangers import SRVR, heard, let_in
 from tests.unit.inventory_base import loaded
-from tests.verify import strangers
-from tests.verify.strangers import SRVR, heard, let_in
 
 
 @contextmanager

@@ -9,9 +9,18 @@ from pathlib import Path
 
 import pytest
 
-from cluster.health.finding import Finding
-from tests.verify.outcome import UNASKED, UNSETTABLE, hold, told
-from tests.verify.table import FAILED, PASSED, PRETTY, SKIPPED, UNSET, Result, render, summary
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.verify.outcome import UNASKED, UNSETTABLE, hold, told
+from standfastctl.verify.table import (
+    FAILED,
+    PASSED,
+    PRETTY,
+    SKIPPED,
+    UNSET,
+    Result,
+    render,
+    summary,
+)
 
 ROOT = Path(__file__).resolve().parents[3]
 MACHINES = ["kafka1", "kafka2", "a-machine-with-a-long-name"]
@@ -100,7 +109,7 @@ def test_what_cannot_be_set_never_passes_and_never_hides_a_failure() -> None:
 
 def command(*args: str, inventory: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "tests.verify", *args],
+        [sys.executable, "-m", "standfastctl.verify", *args],
         cwd=ROOT,
         env={**os.environ, "INVENTORY": str(inventory)},
         capture_output=True,

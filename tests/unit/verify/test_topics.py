@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.observed.seen import TopicsSeen
+from standfastctl.cluster.observed.seen import TopicsSeen
 from tests.verify.test_topics import with_settings
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.files.changes import changes, line_changes
+from standfastctl.cluster.files.changes import changes, line_changes
 
 OLD = "# why\nnum.io.threads=8\nlog.dirs=/a\n"
 

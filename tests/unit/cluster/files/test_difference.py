@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.files.difference import (
+from standfastctl.cluster.files.difference import (
     NEVER,
     POOLS,
     SERVER,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from cluster.files.render import FileSet, file_sets
-from cluster.model import Cluster, Firewall
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.model import Cluster, Firewall
 from tests.unit.verify_base import ARTIFACTS, lab
 
 CONTROLLER, CLIENT, MONITOR, STRANGER = "10.0.9.4", "10.0.1.20", "10.0.8.5", "10.0.0.99"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.files.hosts_file import with_machines
+from standfastctl.cluster.files.hosts_file import with_machines
 
 MACHINES = {"kafka1": "198.18.0.11", "kafka2": "198.18.0.12"}
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from asking import look, shown
-from cluster.files import layout
-from cluster.model import Security
-from cluster.settings.values import producer_settings
 from standfast.on_disk import layout as on_hosts
-from tasks.maintenance import needs
-from tasks.roll import left
+from standfastctl.cluster.files import layout
+from standfastctl.cluster.model import Security
+from standfastctl.cluster.settings.values import producer_settings
+from standfastctl.queries import look, shown
+from standfastctl.tasks.maintenance import needs
+from standfastctl.tasks.roll import left
 from tests.unit import verify_base
 
 

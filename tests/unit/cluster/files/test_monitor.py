@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from cluster.files.entrances import admitted, entrances, of_monitor
-from cluster.files.render import FileSet, file_sets
-from cluster.health import metrics
-from cluster.security.identities import APPLICATIONS, of_machine
+from standfastctl.cluster.files.entrances import admitted, entrances, of_monitor
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.health import metrics
+from standfastctl.cluster.security.identities import APPLICATIONS, of_machine
 from tests.unit.inventory_base import loaded, problems
 from tests.unit.verify_base import ARTIFACTS
 

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.files import readback, render, unitfile
-from cluster.files.render import FileSet
-from cluster.model import Cluster
+from standfastctl.cluster.files import readback, render, unitfile
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
 from tests.unit.cluster.files.test_render import sets_of
 from tests.unit.inventory_base import loaded
 

@@ -13,16 +13,16 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.render import Artifact, Artifacts, FileSet, file_sets
-from cluster.files.unitfile import directives
-from cluster.inventory.load import load
-from cluster.model import WITNESSED, Cluster
 from standfast import textfile
 from standfast.alert import alert
 from standfast.collect import config
 from standfast.guardian import guardian
 from standfast.servers import local
 from standfast.topics import plan
+from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
+from standfastctl.cluster.files.unitfile import directives
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import WITNESSED, Cluster
 
 ROOT = Path(__file__).resolve().parents[4]
 ARTIFACTS = Artifacts(

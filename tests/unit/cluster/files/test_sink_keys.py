@@ -2,10 +2,10 @@
 
 import pytest
 
-from cluster.files.render import file_sets
-from cluster.settings import record_size
 from standfast.collect.config import load
 from standfast.records import unfit
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.settings import record_size
 from tests.unit.inventory_base import loaded, problems
 from tests.unit.standfast.sinks.sinks_base import record
 from tests.unit.verify_base import ARTIFACTS

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.unitfile import differences, directives
-from cluster.health.services import EXPOSURE, class_data, exposed, native_crypto
-from cluster.model import Firewall
+from standfastctl.cluster.files.unitfile import differences, directives
+from standfastctl.cluster.health.services import EXPOSURE, class_data, exposed, native_crypto
+from standfastctl.cluster.model import Firewall
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.verify_base import lab, sets
 

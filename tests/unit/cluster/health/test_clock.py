@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.files import unitfile
-from cluster.health import machines as machine_health
-from cluster.health.finding import Finding
-from cluster.observed.seen import ClockSeen
+from standfastctl.cluster.files import unitfile
+from standfastctl.cluster.health import machines as machine_health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed.seen import ClockSeen
 
 
 def said(findings: list[Finding]) -> str:

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from cluster.files.render import FileSet
-from cluster.health.machines import firewall, other_firewalls
-from cluster.model import Firewall
-from cluster.observed import snapshot
-from cluster.observed.look_at import WALL
-from cluster.observed.seen import FirewallSeen, MachineSeen, Snapshot
-from cluster.plan.plan import plan
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health.machines import firewall, other_firewalls
+from standfastctl.cluster.model import Firewall
+from standfastctl.cluster.observed import snapshot
+from standfastctl.cluster.observed.look_at import WALL
+from standfastctl.cluster.observed.seen import FirewallSeen, MachineSeen, Snapshot
+from standfastctl.cluster.plan.plan import plan
 from tests.unit import snapshots_base as captured
 from tests.unit.cluster.files.test_entrances import wall
 from tests.unit.network_base import alone
@@ -24,7 +24,7 @@ from tests.unit.verify_base import lab, machine, registry, sets, topics
 WANTED = wall(replace(lab(), firewall=Firewall(controllers=("10.0.9.0/24", "10.0.10.0/24"))))
 LOOK = """
 import json, sys
-from asking import look
+from standfastctl.queries import look
 
 look.FIREWALL = sys.argv[1]
 print(json.dumps(look.firewall("standfast-firewall.service")))

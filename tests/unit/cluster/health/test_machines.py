@@ -9,15 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from asking import look
-from cluster.files.layout import DATA
-from cluster.files.render import fingerprint
-from cluster.health import machines as machine_health
-from cluster.health import services as service_health
-from cluster.health.finding import Finding
-from cluster.observed.seen import FileSeen, FolderSeen, Listener, MachineSeen, Sysctl
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.files.render import fingerprint
+from standfastctl.cluster.health import machines as machine_health
+from standfastctl.cluster.health import services as service_health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed.seen import FileSeen, FolderSeen, Listener, MachineSeen, Sysctl
+from standfastctl.queries import look
+from standfastctl.verify import machines
 from tests.unit.verify_base import ARTIFACTS, GB, lab, machine, sets
-from tests.verify import machines
 
 KAFKA = next(s for s in sets("kafka1") if s.service == "kafka")
 ARCHIVE = next(s for s in sets("kafka1") if s.service == "archive")

@@ -6,12 +6,19 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.health import servers as health
-from cluster.health.finding import Finding
-from cluster.observed import snapshot
-from cluster.observed.seen import BrokerSeen, Partition, Registry, TopicSeen, TopicsSeen, VoterSeen
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed import snapshot
+from standfastctl.cluster.observed.seen import (
+    BrokerSeen,
+    Partition,
+    Registry,
+    TopicSeen,
+    TopicsSeen,
+    VoterSeen,
+)
+from standfastctl.verify.canary import Arrival, Flight, landed
 from tests.unit.verify_base import lab, registry, topics, voters
-from tests.verify.canary import Arrival, Flight, landed
 
 MIN_ISR = {"min.insync.replicas": "2"}
 

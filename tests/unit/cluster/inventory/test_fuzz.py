@@ -14,11 +14,11 @@ import yaml
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from cluster.inventory import strict_yaml
-from cluster.inventory.load import load
-from cluster.model import Script
-from cluster.problems import InventoryError
-from cluster.settings.catalogue import names
+from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Script
+from standfastctl.cluster.problems import InventoryError
+from standfastctl.cluster.settings.catalogue import names
 from tests.unit.cluster.files.test_render import sets_of
 from tests.unit.inventory_base import BASE, write
 
@@ -93,7 +93,7 @@ def test_every_inventory_ends_in_a_cluster_or_in_sentences(
         tree = put(tree, section, {name: default if value is None else value})
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(strict_yaml, "read", lambda *_: tree)
-        patch.setattr("cluster.inventory.load.read", lambda *_: tree)
+        patch.setattr("standfastctl.cluster.inventory.load.read", lambda *_: tree)
         try:
             cluster = load(root / "test.yml", root)
         except InventoryError as error:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster import model
-from cluster.inventory import draft, fit
-from cluster.inventory.load import load
-from cluster.model import Alert, Collector, PostgresqlSink, Script
-from cluster.problems import InventoryError
+from standfastctl.cluster import model
+from standfastctl.cluster.inventory import draft, fit
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Alert, Collector, PostgresqlSink, Script
+from standfastctl.cluster.problems import InventoryError
 from tests.unit.inventory_base import LAB, loaded, problems, write
 
 ROOT = Path(__file__).resolve().parents[4]

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from cluster.problems import InventoryError
+from standfastctl.cluster.problems import InventoryError
 from tests.unit.inventory_base import LAB, loaded, problems
 
 ROWS: dict[str, list[dict[str, str]]] = yaml.load(

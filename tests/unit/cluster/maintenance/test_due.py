@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from cluster.maintenance import due
-from cluster.maintenance.needs import Needs, needs
-from cluster.observed.seen import Snapshot
-from cluster.roll import gates
-from cluster.roll.due import MACHINE, Due
+from standfastctl.cluster.maintenance import due
+from standfastctl.cluster.maintenance.needs import Needs, needs
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll.due import MACHINE, Due
 from tests.unit.snapshots_base import seen
 from tests.unit.verify_base import lab
 

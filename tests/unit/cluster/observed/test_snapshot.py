@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from cluster.health import servers as health
-from cluster.observed.snapshot import snapshot
-from cluster.roll import due
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll import due
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

@@ -6,17 +6,17 @@ from dataclasses import asdict, replace
 import pytest
 from pyinfra.api.exceptions import DeployError
 
-from cluster.files.render import file_sets
-from cluster.model import Firewall
-from cluster.observed.seen import TopicSeen, TopicsSeen
-from cluster.plan import consent
-from cluster.plan.deployed import Deployed, removed
-from cluster.plan.plan import plan
-from cluster.settings.legal import wrong_value
-from cluster.settings.values import broker_settings
 from roles.consent import require
 from standfast.servers.grants import Grant
 from standfast.topics import plan as topics
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Firewall
+from standfastctl.cluster.observed.seen import TopicSeen, TopicsSeen
+from standfastctl.cluster.plan import consent
+from standfastctl.cluster.plan.deployed import Deployed, removed
+from standfastctl.cluster.plan.plan import plan
+from standfastctl.cluster.settings.legal import wrong_value
+from standfastctl.cluster.settings.values import broker_settings
 from tests.unit.cluster.plan.test_plan import lab_with, seen
 from tests.unit.inventory_base import loaded, problems
 from tests.unit.verify_base import ARTIFACTS, machine, set_seen

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from cluster.model import Application, Security
-from cluster.observed import look_at
-from cluster.observed.seen import FolderSeen, Listener, MachineSeen
-from cluster.plan import occupied
+from standfastctl.cluster.model import Application, Security
+from standfastctl.cluster.observed import look_at
+from standfastctl.cluster.observed.seen import FolderSeen, Listener, MachineSeen
+from standfastctl.cluster.plan import occupied
 from tests.unit.verify_base import lab, machine, sets
 
 KAFKA = "/etc/systemd/system/kafka.service"

@@ -14,9 +14,11 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from cluster.files.render import FileSet, file_sets
-from cluster.model import Cluster, Security
-from cluster.observed.seen import (
+from standfast.servers.quotas import Quota
+from standfast.topics import plan as topicplan
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.observed.seen import (
     BARE,
     FileSeen,
     MachineSeen,
@@ -26,14 +28,12 @@ from cluster.observed.seen import (
     Snapshot,
     TopicsSeen,
 )
-from cluster.plan.fold import folded
-from cluster.plan.plan import Mend, Plan, plan
-from cluster.plan.steps import after, sentence, steps
-from cluster.security.identities import of_machine
-from connect import authority
-from standfast.servers.quotas import Quota
-from standfast.topics import plan as topicplan
-from tasks.plan.plan import as_object, following, kinds, show, topics
+from standfastctl.cluster.plan.fold import folded
+from standfastctl.cluster.plan.plan import Mend, Plan, plan
+from standfastctl.cluster.plan.steps import after, sentence, steps
+from standfastctl.cluster.security.identities import of_machine
+from standfastctl.connect import authority
+from standfastctl.tasks.plan.plan import as_object, following, kinds, show, topics
 from tests.unit.verify_base import ARTIFACTS, lab, machine, registry
 
 HOSTS, ALL = tuple(lab().hosts), tuple(lab().voters)

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from cluster.files.render import FileSet, file_sets
-from cluster.model import Cluster, Host
-from cluster.observed.seen import FileSeen, MachineSeen
-from cluster.plan.refused import Refusal, of_topics, refusals
-from cluster.settings.catalogue import catalogue, fixed
 from standfast.topics import plan
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.model import Cluster, Host
+from standfastctl.cluster.observed.seen import FileSeen, MachineSeen
+from standfastctl.cluster.plan.refused import Refusal, of_topics, refusals
+from standfastctl.cluster.settings.catalogue import catalogue, fixed
 from tests.unit.verify_base import ARTIFACTS, lab, machine
 
 SERVERS = ("zookeeper", "kafka")

@@ -7,14 +7,14 @@ from functools import cache
 
 import pytest
 
-from cluster.files.render import Artifact, Artifacts, FileSet, file_sets
-from cluster.model import Cluster
-from cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
-from cluster.plan import upgrade
-from cluster.plan.plan import Plan, plan
-from cluster.plan.refused import Refusal
-from cluster.settings.protocol import PROTOCOL, is_older, newest
-from cluster.status.notes import upgraded
+from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
+from standfastctl.cluster.plan import upgrade
+from standfastctl.cluster.plan.plan import Plan, plan
+from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
+from standfastctl.cluster.status.notes import upgraded
 from tests.unit.verify_base import ARTIFACTS, lab, machine, set_seen
 
 OLD, NEW = "3.8.1", "3.9.2"

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from cluster.reassignment.spread import Copies, Move, drain, in_turn, spread
+from standfastctl.cluster.reassignment.spread import Copies, Move, drain, in_turn, spread
 
 TOPICS = ("trades", "__consumer_offsets", "audit")
 

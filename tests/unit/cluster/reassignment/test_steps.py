@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.reassignment.spread import Copies, Move
-from cluster.reassignment.steps import (
+from standfastctl.cluster.reassignment.spread import Copies, Move
+from standfastctl.cluster.reassignment.steps import (
     AT_ONCE,
     BYTES,
     STEP,

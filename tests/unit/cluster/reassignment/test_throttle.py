@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.observed.seen import Partition, TopicSeen, TopicsSeen
-from cluster.reassignment.throttle import COPIES, forgotten
+from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen
+from standfastctl.cluster.reassignment.throttle import COPIES, forgotten
 from tests.unit.snapshots_base import changed
 
 

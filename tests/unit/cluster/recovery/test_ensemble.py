@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from cluster.model import Cluster
-from cluster.observed.seen import Narrowed
-from cluster.recovery.ensemble import (
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Narrowed
+from standfastctl.cluster.recovery.ensemble import (
     NAMED,
     Narrow,
     Refused,

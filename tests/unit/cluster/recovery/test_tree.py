@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.recovery.partitions import Copy
-from cluster.recovery.tree import CLUSTER, KEPT, OWN, Tree, restored
 from standfast.topics.plan import assignment
+from standfastctl.cluster.recovery.partitions import Copy
+from standfastctl.cluster.recovery.tree import CLUSTER, KEPT, OWN, Tree, restored
 
 NOW = 1_800_000_000.0
 STATE = "/brokers/topics/{}/partitions/{}/state"

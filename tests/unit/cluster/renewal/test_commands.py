@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from asking import look
-from cluster.files.layout import IDENTITIES
-from cluster.renewal import commands
-from cluster.renewal.certificates import beside, wrong
-from cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
-from connect import authority
+from standfastctl.cluster.files.layout import IDENTITIES
+from standfastctl.cluster.renewal import commands
+from standfastctl.cluster.renewal.certificates import beside, wrong
+from standfastctl.cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
+from standfastctl.connect import authority
+from standfastctl.queries import look
 from tests.unit.inventory_base import loaded
 
 ME = grp.getgrgid(os.getegid()).gr_name

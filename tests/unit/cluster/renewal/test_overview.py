@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.renewal.overview import BAD, DUE, GOOD, held, listeners, worst
-from cluster.security.identities import OWN, of_machine
-from connect import authority
+from standfastctl.cluster.renewal.overview import BAD, DUE, GOOD, held, listeners, worst
+from standfastctl.cluster.security.identities import OWN, of_machine
+from standfastctl.connect import authority
 from tests.unit.inventory_base import loaded
 
 AT = "10.0.0.11:9092"

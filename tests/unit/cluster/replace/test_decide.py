@@ -7,13 +7,21 @@ from typing import Any
 
 import pytest
 
-from cluster.files.render import FileSet
-from cluster.model import Cluster
-from cluster.observed.seen import SetSeen, Snapshot
-from cluster.observed.snapshot import snapshot
-from cluster.recovery.ensemble import Refused
-from cluster.replace.decide import Size, lives, provisioned, shut_out, smaller, unknown, unsettled
-from cluster.replace.route import Route, route
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import SetSeen, Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.replace.decide import (
+    Size,
+    lives,
+    provisioned,
+    shut_out,
+    smaller,
+    unknown,
+    unsettled,
+)
+from standfastctl.cluster.replace.route import Route, route
 from tests.unit.snapshots_base import LAB, answers, seen
 from tests.unit.verify_base import machine, set_seen, sets
 

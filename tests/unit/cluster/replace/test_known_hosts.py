@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.replace.known_hosts import fingerprint, renewed
+from standfastctl.cluster.replace.known_hosts import fingerprint, renewed
 from tests.unit.ssh_base import make_key
 
 NEW = "10.0.0.12 ssh-ed25519 NEW"

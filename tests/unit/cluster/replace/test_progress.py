@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.observed.seen import Partition, TopicSeen, TopicsSeen
-from cluster.replace.progress import Progress, progress
+from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen
+from standfastctl.cluster.replace.progress import Progress, progress
 
 SEEN = TopicsSeen(
     {

@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from cluster.files.layout import PROFILE
-from cluster.roll.commands import tool
+from standfastctl.cluster.files.layout import PROFILE
+from standfastctl.cluster.roll.commands import tool
 from tests.unit.verify_base import sets
 
 

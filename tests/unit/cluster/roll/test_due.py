@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from cluster.files.render import FileSet
-from cluster.observed.seen import (
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.observed.seen import (
     FileSeen,
     MachineSeen,
     OverridesSeen,
@@ -18,7 +18,7 @@ from cluster.observed.seen import (
     TopicsSeen,
     VoterSeen,
 )
-from cluster.roll.due import Due, due, following, is_staged, not_staged
+from standfastctl.cluster.roll.due import Due, due, following, is_staged, not_staged
 from tests.unit.verify_base import lab, machine, registry, sets, voters
 
 KAFKA = next(s for s in sets("kafka1") if s.service == "kafka")

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.health.finding import Finding
-from cluster.observed.seen import BrokerSeen, GroupSeen, Partition, Snapshot
-from cluster.roll import gates
-from cluster.roll.due import Due
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed.seen import BrokerSeen, GroupSeen, Partition, Snapshot
+from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll.due import Due
 from tests.unit.snapshots_base import seen
 from tests.unit.verify_base import lab, sets
 
@@ -117,7 +117,7 @@ def test_a_voter_out_of_sync_may_be_restarted_itself_and_no_other() -> None:
 
 @pytest.mark.parametrize("part", ["voters", "registry", "brokers", "topics"])
 def test_what_was_not_asked_counts_as_ill(part: str) -> None:
-    from cluster.observed.snapshot import snapshot
+    from standfastctl.cluster.observed.snapshot import snapshot
     from tests.unit.snapshots_base import answers
 
     found = answers("healthy")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from cluster.roll.stale import stale
+from standfastctl.cluster.roll.stale import stale
 
 KAFKA = "/opt/standfast/kafka"
 

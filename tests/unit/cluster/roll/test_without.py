@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.model import Cluster
-from cluster.observed.seen import Partition, TopicSeen, TopicsSeen
-from cluster.observed.snapshot import snapshot
-from cluster.roll import gates
-from cluster.roll.due import MACHINE, PACKAGES, Due
-from cluster.roll.without import held_back, waits
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll.due import MACHINE, PACKAGES, Due
+from standfastctl.cluster.roll.without import held_back, waits
 from tests.unit.snapshots_base import answers, seen
 from tests.unit.verify_base import lab, sets
 

@@ -5,22 +5,22 @@ from __future__ import annotations
 import tomllib
 from pathlib import Path
 
-from cluster.files import layout
-from cluster.files.entrances import admitted, entrances
-from cluster.files.render import file_sets
-from cluster.model import Cluster, Firewall
-from cluster.security import identities
-from cluster.security.grants import Grant, grants
-from cluster.security.identities import of_machine
-from cluster.security.quotas import quotas
-from cluster.settings.values import (
+from standfast import clients
+from standfastctl.cluster.files import layout
+from standfastctl.cluster.files.entrances import admitted, entrances
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Cluster, Firewall
+from standfastctl.cluster.security import identities
+from standfastctl.cluster.security.grants import Grant, grants
+from standfastctl.cluster.security.identities import of_machine
+from standfastctl.cluster.security.quotas import quotas
+from standfastctl.cluster.settings.values import (
     Setting,
     broker_settings,
     consumer_settings,
     producer_settings,
     zookeeper_settings,
 )
-from standfast import clients
 from tests.unit.inventory_base import PLAIN, loaded
 from tests.unit.verify_base import ARTIFACTS
 

@@ -6,8 +6,8 @@ import math
 
 import pytest
 
-from cluster.settings.disk import Demand, days_left, too_small
-from cluster.sizes import parse_heap, parse_size, show_size
+from standfastctl.cluster.settings.disk import Demand, days_left, too_small
+from standfastctl.cluster.sizes import parse_heap, parse_size, show_size
 
 GB = 10**9
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from cluster.model import Cluster
-from cluster.settings import legal, pages, record_size
-from cluster.settings.catalogue import KINDS, catalogue, names
-from cluster.settings.values import (
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.settings import legal, pages, record_size
+from standfastctl.cluster.settings.catalogue import KINDS, catalogue, names
+from standfastctl.cluster.settings.values import (
     Setting,
     broker_settings,
     consumer_settings,

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.files.layout import DATA
-from cluster.observed.seen import Snapshot
-from cluster.settings.disk import LEAST_FREE
-from cluster.status import stored
 from standfast.probe import asker, cluster_alarms
 from standfast.probe.cluster_alarms import STATES, Seen
 from standfast.servers.questions import Partition
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.settings.disk import LEAST_FREE
+from standfastctl.cluster.status import stored
 from tests.unit import snapshots_base as captured
 
 

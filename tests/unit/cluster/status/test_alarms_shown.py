@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from asking import look
-from cluster.observed.seen import AlarmSeen
-from cluster.observed.snapshot import machine, snapshot
-from cluster.status.explain import Cause
-from cluster.status.notes import alarms
-from cluster.status.verdict import verdict
 from standfast.alert.decide import Book, Line
+from standfastctl.cluster.observed.seen import AlarmSeen
+from standfastctl.cluster.observed.snapshot import machine, snapshot
+from standfastctl.cluster.status.explain import Cause
+from standfastctl.cluster.status.notes import alarms
+from standfastctl.cluster.status.verdict import verdict
+from standfastctl.queries import look
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

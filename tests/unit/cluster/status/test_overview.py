@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from cluster.files.layout import DATA
-from cluster.observed.snapshot import snapshot
-from cluster.status.overview import lag, last_roll, overview
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.status.overview import lag, last_roll, overview
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 from tests.unit.snapshots_base import LAB

@@ -11,17 +11,17 @@ from typing import Any
 
 import pytest
 
-from cluster.files.layout import DATA
-from cluster.files.render import FileSet
-from cluster.model import Security
-from cluster.observed.seen import BARE, Partition, TopicSeen, TopicsSeen
-from cluster.observed.snapshot import snapshot
-from cluster.roll.due import Due
-from cluster.security.identities import operator
-from cluster.status.explain import State
-from cluster.status.verdict import Verdict, verdict
-from cluster.words import listed, places, ranges
-from connect import authority
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Security
+from standfastctl.cluster.observed.seen import BARE, Partition, TopicSeen, TopicsSeen
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.security.identities import operator
+from standfastctl.cluster.status.explain import State
+from standfastctl.cluster.status.verdict import Verdict, verdict
+from standfastctl.cluster.words import listed, places, ranges
+from standfastctl.connect import authority
 from tests.unit import snapshots_base as captured
 from tests.unit.snapshots_base import LAB, changed, judged, restarted, unit
 

@@ -7,8 +7,8 @@ from itertools import product
 
 import pytest
 
-from cluster.settings import values
-from cluster.status.verdict import verdict
+from standfastctl.cluster.settings import values
+from standfastctl.cluster.status.verdict import verdict
 from tests.unit import verify_base
 from tests.unit.world_base import DESTROYED, EMPTY, OFF, UP, World
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from cluster.model import Witness
-from cluster.voters.between import read, told, voters_of, with_voters
+from standfastctl.cluster.model import Witness
+from standfastctl.cluster.voters.between import read, told, voters_of, with_voters
 from tests.unit.verify_base import lab
 
 

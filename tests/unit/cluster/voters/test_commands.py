@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.voters import commands
+from standfastctl.cluster.voters import commands
 
 UNITS = {"zookeeper": "zookeeper.service", "probe": "standfast-probe.service"}
 

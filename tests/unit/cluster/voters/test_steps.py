@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.recovery.ensemble import Refused
-from cluster.voters.steps import Voters, members, steps, unknown
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.voters.steps import Voters, members, steps, unknown
 
 
 def voters(*numbers: int) -> Voters:

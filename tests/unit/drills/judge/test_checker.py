@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from drills.judge import checker, copies
-from drills.judge.checker import RULES
-from drills.judge.history import Acknowledged, History
-from drills.judge.readback import Read
+from standfastctl.drills.judge import checker, copies
+from standfastctl.drills.judge.checker import RULES
+from standfastctl.drills.judge.history import Acknowledged, History
+from standfastctl.drills.judge.readback import Read
 
 AT = 1_700_000_000_000
 

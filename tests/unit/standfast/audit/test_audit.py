@@ -11,8 +11,6 @@ from typing import Any
 
 import pytest
 
-import connect
-from cluster.model import Cluster
 from standfast.audit import refill
 from standfast.audit.audit import Span, Topic, _partition, highest, merge
 from standfast.audit.together import Audit, Partition, together
@@ -21,9 +19,11 @@ from standfast.errors import UserError
 from standfast.ranges import Ranges
 from standfast.records import Record
 from standfast.sinks.sqlite import SqliteSink
-from tasks.audit import audit as task
-from tasks.audit.refill import PAIRS, PART, dead_letters, parts, say_gone
-from tasks.audit.screen import sentences, verdict
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.tasks.audit import audit as task
+from standfastctl.tasks.audit.refill import PAIRS, PART, dead_letters, parts, say_gone
+from standfastctl.tasks.audit.screen import sentences, verdict
 from tests.unit.verify_base import lab
 
 NOTHING: dict[str, Any] = {
@@ -254,7 +254,9 @@ BUT_FOR = (
 def test_each_finding_has_its_word_and_its_exit_code(
     more: Any, code: int, says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tasks.audit.screen.stored_at", lambda *_: {})  # it would ask the lab
+    monkeypatch.setattr(
+        "standfastctl.tasks.audit.screen.stored_at", lambda *_: {}
+    )  # it would ask the lab
     found = task.Found(lab(), {"collector": together([answer(**more)], {})})
     assert (found.code, task.as_object(found)["good"]) == (code, code == 0)
     assert verdict(found).startswith(says)

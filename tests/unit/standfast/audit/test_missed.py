@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-import connect
 from standfast import clients
 from standfast.audit import audit, refill, revive
 from standfast.audit.together import Partition, together
@@ -23,8 +22,9 @@ from standfast.feed import sender
 from standfast.ranges import Ranges
 from standfast.records import Record, content_hash, dead_letter_headers
 from standfast.servers.topic_log import Stretch, TopicLog
-from tasks.audit import audit as auditing
-from tasks.audit.into import IntoTopic, line
+from standfastctl import connect
+from standfastctl.tasks.audit import audit as auditing
+from standfastctl.tasks.audit.into import IntoTopic, line
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
 

@@ -15,15 +15,15 @@ from typing import Any
 
 import pytest
 
-from cluster.files.render import file_sets
-from cluster.inventory.load import load
-from cluster.recovery.ensemble import sight
 from standfast import textfile
 from standfast.clients import parse_properties
 from standfast.ensemble import command, ensemble
 from standfast.ensemble.command import narrow, whole, wipe
 from standfast.ensemble.ensemble import PROPERTIES, RECORD, Places, Record, serving
 from standfast.errors import Failure, UserError
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.recovery.ensemble import sight
 from tests.unit import voters_base
 from tests.unit.cluster.files.test_render import ARTIFACTS
 from tests.unit.inventory_base import write

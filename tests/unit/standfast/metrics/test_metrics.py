@@ -13,10 +13,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.monitoring import rules
-from cluster.monitoring.agent import beans
-from cluster.monitoring.dashboards import dashboards
-from drills.wait import LONG, wait_until
 from standfast import textfile
 from standfast.collect.figures import Figures
 from standfast.feed import Feed, figures
@@ -24,6 +20,10 @@ from standfast.metrics.text import CATALOGUE, PREFIX, parsed, publish, sample, t
 from standfast.page import history
 from standfast.probe import machine_figures
 from standfast.servers.local import Host, Server
+from standfastctl.cluster.monitoring import rules
+from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring.dashboards import dashboards
+from standfastctl.drills.wait import LONG, wait_until
 from tests.unit.verify_base import lab
 
 

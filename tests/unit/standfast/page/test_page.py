@@ -10,13 +10,13 @@ from http.client import HTTPConnection
 
 import pytest
 
-from cluster.status.overview import disk_view
 from standfast.metrics.text import Sample, sample
 from standfast.page import draw, history
 from standfast.page.serve import Server
 from standfast.page.sight import Sight
 from standfast.page.view import DAY, View, utc
 from standfast.timeline.events import event
+from standfastctl.cluster.status.overview import disk_view
 from tests.unit import snapshots_base as captured
 from tests.unit.page_base import CONFIG, sight
 

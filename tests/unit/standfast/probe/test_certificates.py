@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.security.identities import CLIENTS, Identity, operator
-from connect import authority
 from standfast.probe import certificates
 from standfast.probe.certificates import Certificates, Declined
 from standfast.servers.local import Server
+from standfastctl.cluster.security.identities import CLIENTS, Identity, operator
+from standfastctl.connect import authority
 from tests.unit.inventory_base import loaded
 
 

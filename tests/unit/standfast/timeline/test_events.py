@@ -7,7 +7,7 @@ import pytest
 from standfast.metrics.text import parsed, text
 from standfast.timeline.events import Event, event, merged
 from standfast.timeline.journals import of_system
-from tasks import lock
+from standfastctl.tasks import lock
 
 FAILED = {"MESSAGE_ID": "d9b373ed55a64feb8242e02dbe79a49c", "UNIT_RESULT": "signal"}
 WHO = lock.me().partition(",")[0]

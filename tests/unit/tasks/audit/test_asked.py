@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-import connect
-from tasks.audit import audit
+from standfastctl import connect
+from standfastctl.tasks.audit import audit
 from tests.unit.verify_base import lab
 
 

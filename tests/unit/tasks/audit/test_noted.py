@@ -2,12 +2,11 @@
 
 import pytest
 
-import connect
-import tasks
 from standfast.audit.together import together
 from standfast.ranges import Ranges
-from tasks import lock
-from tasks.audit import audit, refill
+from standfastctl import connect, tasks
+from standfastctl.tasks import lock
+from standfastctl.tasks.audit import audit, refill
 from tests.unit.standfast.audit.test_audit import answer
 from tests.unit.verify_base import lab
 

@@ -13,19 +13,19 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
 
-import connect
-from cluster.model import Cluster
 from standfast import clients
 from standfast.audit.audit import MARGIN
 from standfast.errors import Failure, UserError
 from standfast.feed import sender
 from standfast.servers import topic_log
 from standfast.servers.topic_log import TopicLog
-from tasks.audit import audit as auditing
-from tasks.audit import into as replayinto
-from tasks.audit import replay
-from tasks.audit.into import REPLAYED_HEADER, IntoFile, IntoTopic, line
-from tasks.audit.screen import clock
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.tasks.audit import audit as auditing
+from standfastctl.tasks.audit import into as replayinto
+from standfastctl.tasks.audit import replay
+from standfastctl.tasks.audit.into import REPLAYED_HEADER, IntoFile, IntoTopic, line
+from standfastctl.tasks.audit.screen import clock
 from tests.unit.verify_base import lab
 
 NOON = 1_795_600_800_000  # Unix ms

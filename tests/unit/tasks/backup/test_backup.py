@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from connect import authority
-from tasks.backup import archive, backup, encrypt, tree
-from tasks.recovery import ensemble
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import authority
+from standfastctl.tasks.backup import archive, backup, encrypt, tree
+from standfastctl.tasks.recovery import ensemble
 from tests.unit.inventory_base import loaded
 
 TREE = {"/cluster/id": {"id": "xyz"}, "/brokers/topics/trades": {}, "/config": "a text"}

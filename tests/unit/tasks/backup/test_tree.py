@@ -6,7 +6,7 @@ import pytest
 from kazoo.exceptions import ConnectionLoss
 
 from standfast import clients
-from tasks.backup import tree
+from standfastctl.tasks.backup import tree
 from tests.unit.zookeeper_base import Client, Tree
 
 FOLDERS = (

@@ -9,15 +9,15 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from cluster.model import Security
-from cluster.renewal import overview
-from cluster.renewal.certificates import PEM
-from cluster.security.identities import application
-from connect import authority
 from roles import identity as role
 from standfast import clients
 from standfast.feed import Feed, expiry
 from standfast.probe import certificates
+from standfastctl.cluster.model import Security
+from standfastctl.cluster.renewal import overview
+from standfastctl.cluster.renewal.certificates import PEM
+from standfastctl.cluster.security.identities import application
+from standfastctl.connect import authority
 from tests.unit.company_base import company
 from tests.unit.inventory_base import loaded
 from tests.unit.kafka_base import Kafka, until

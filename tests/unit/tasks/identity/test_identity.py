@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-import connect
-from cluster.security.identities import OWN, SERVERS
-from tasks.identity import identity
+from standfastctl import connect
+from standfastctl.cluster.security.identities import OWN, SERVERS
+from standfastctl.tasks.identity import identity
 from tests.unit.inventory_base import PLAIN, loaded
 
 

@@ -8,19 +8,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.model import Securing, Security, Stage
-from cluster.renewal import folder as folders
-from cluster.renewal import membership, overview
-from cluster.renewal.certificates import PEM, beside, due
-from cluster.security.identities import application, of_machine
-from cluster.status import authority as status
-from connect import authority, handshake
 from roles import identity as role
 from standfast import clients
 from standfast.probe.certificates import ends
-from tasks.identity import look, lost, renew, succession
-from tasks.plan import try_clients
-from tasks.secure import secure
+from standfastctl.cluster.model import Securing, Security, Stage
+from standfastctl.cluster.renewal import folder as folders
+from standfastctl.cluster.renewal import membership, overview
+from standfastctl.cluster.renewal.certificates import PEM, beside, due
+from standfastctl.cluster.security.identities import application, of_machine
+from standfastctl.cluster.status import authority as status
+from standfastctl.connect import authority, handshake
+from standfastctl.tasks.identity import look, lost, renew, succession
+from standfastctl.tasks.plan import try_clients
+from standfastctl.tasks.secure import secure
 from tests.unit import verify_base
 from tests.unit.company_base import company
 from tests.unit.inventory_base import loaded

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.model import Cluster
-from cluster.renewal.overview import BAD, DUE, Held
-from cluster.security.identities import application
-from connect import authority
-from tasks import lock
-from tasks.identity import certs, look, renew
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.renewal.overview import BAD, DUE, Held
+from standfastctl.cluster.security.identities import application
+from standfastctl.connect import authority
+from standfastctl.tasks import lock
+from standfastctl.tasks.identity import certs, look, renew
 from tests.unit.inventory_base import PLAIN, loaded
 
 SECURITY = "security: {authority: authority}"

@@ -12,18 +12,18 @@ from pathlib import Path
 
 import pytest
 
-import connect
-from cluster.maintenance import commands
-from cluster.maintenance.needs import needs as read
-from cluster.model import Cluster
-from cluster.roll.due import MACHINE, Due
-from tasks.lock import Lock
-from tasks.maintenance import machines, needs
-from tasks.maintenance.machines import Taker
-from tasks.roll.journal import Journal
-from tasks.roll.roll import Roll
-from tasks.roll.screen import View
-from tasks.roll.step import Stepper, Stopped, Unwell
+from standfastctl import connect
+from standfastctl.cluster.maintenance import commands
+from standfastctl.cluster.maintenance.needs import needs as read
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.due import MACHINE, Due
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.maintenance import machines, needs
+from standfastctl.tasks.maintenance.machines import Taker
+from standfastctl.tasks.roll.journal import Journal
+from standfastctl.tasks.roll.roll import Roll
+from standfastctl.tasks.roll.screen import View
+from standfastctl.tasks.roll.step import Stepper, Stopped, Unwell
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

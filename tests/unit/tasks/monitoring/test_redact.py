@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tasks.monitoring import redact
+from standfastctl.tasks.monitoring import redact
 from tests.unit.inventory_base import PLAIN, loaded
 
 

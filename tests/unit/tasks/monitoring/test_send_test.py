@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-import connect
-from cluster.files.render import file_sets
-from cluster.model import Alert
-from tasks.monitoring import redact, send_test
+from standfastctl import connect
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Alert
+from standfastctl.tasks.monitoring import redact, send_test
 from tests.unit.verify_base import ARTIFACTS, lab
 
 ALERT = Alert(webhook="https://ops:PLANTED%2F1@a.example/x", proxy="http://PLANTED2@b.example")

@@ -8,7 +8,7 @@ import pytest
 
 from standfast import clients
 from standfast.errors import UserError
-from tasks.plan.try_clients import problems
+from standfastctl.tasks.plan.try_clients import problems
 from tests.unit.inventory_base import loaded
 
 RISK = "accept_risk: [{{setting: {}, reason: to see who refuses it}}]"

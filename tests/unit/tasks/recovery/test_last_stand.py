@@ -10,12 +10,12 @@ from types import SimpleNamespace
 import pytest
 from rich.console import Console
 
-import tasks
-from cluster.model import Cluster
-from cluster.observed.seen import Narrowed
-from cluster.recovery.ensemble import Narrow, Refused, Sight, last_stand
-from tasks.recovery import ensemble, fence
-from tasks.recovery import last_stand as laststand
+from standfastctl import tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Narrowed
+from standfastctl.cluster.recovery.ensemble import Narrow, Refused, Sight, last_stand
+from standfastctl.tasks.recovery import ensemble, fence
+from standfastctl.tasks.recovery import last_stand as laststand
 from tests.unit.inventory_base import loaded, problems
 
 DEAD = ("kafka1", "kafka2")

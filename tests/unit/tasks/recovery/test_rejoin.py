@@ -7,8 +7,8 @@ import io
 import pytest
 from rich.console import Console
 
-from cluster.observed.seen import Narrowed
-from tasks.recovery import ensemble, rejoin
+from standfastctl.cluster.observed.seen import Narrowed
+from standfastctl.tasks.recovery import ensemble, rejoin
 from tests.unit.cluster.recovery.test_ensemble import Seen, inside, there
 from tests.unit.verify_base import lab
 

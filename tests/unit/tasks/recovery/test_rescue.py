@@ -10,10 +10,11 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-import connect
-import tasks
-from cluster.model import Cluster
-from cluster.recovery.partitions import (
+from standfast import clients
+from standfast.servers import registered
+from standfastctl import connect, tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.recovery.partitions import (
     Copy,
     Election,
     Stranded,
@@ -22,10 +23,8 @@ from cluster.recovery.partitions import (
     holding,
     lost,
 )
-from standfast import clients
-from standfast.servers import registered
-from tasks.recovery import rescue
-from tasks.recovery.screen import show
+from standfastctl.tasks.recovery import rescue
+from standfastctl.tasks.recovery.screen import show
 from tests.unit.inventory_base import loaded
 
 HOSTS = ("kafka1", "kafka2", "kafka3")

@@ -11,10 +11,10 @@ from typing import NamedTuple
 import pytest
 from rich.console import Console
 
-import connect
-from cluster.model import Cluster
-from cluster.replace.known_hosts import fingerprint
-from tasks.replace import host_key
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.replace.known_hosts import fingerprint
+from standfastctl.tasks.replace import host_key
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, acting_on, make_key
 

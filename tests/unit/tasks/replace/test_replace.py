@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-import connect
-from cluster.observed.seen import BARE
-from cluster.replace.route import Route
-from tasks.deploy import Part
-from tasks.replace import arrival, copies, host_key, replace
-from tasks.replace.replace import Replacement
+from standfastctl import connect
+from standfastctl.cluster.observed.seen import BARE
+from standfastctl.cluster.replace.route import Route
+from standfastctl.tasks.deploy import Part
+from standfastctl.tasks.replace import arrival, copies, host_key, replace
+from standfastctl.tasks.replace.replace import Replacement
 from tests.unit.snapshots_base import LAB, seen
 
 FIRST = ["host key", "measure", "old is off", "gone", "record"]

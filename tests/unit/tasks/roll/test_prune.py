@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-import connect
-from asking import ask
-from cluster.model import Cluster
-from cluster.observed.seen import DiskSeen
-from tasks.roll import prune
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import DiskSeen
+from standfastctl.queries import ask
+from standfastctl.tasks.roll import prune
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

@@ -1,7 +1,7 @@
 """A restarted broker gets its leaderships back once it is in sync, and not before."""
 
 from standfast.servers.questions import Partition
-from tasks.roll import rejoin
+from standfastctl.tasks.roll import rejoin
 from tests.unit.snapshots_base import LAB
 
 

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from cluster.observed.snapshot import snapshot
-from cluster.roll.due import Due
-from tasks.lock import Held
-from tasks.roll.roll import Roll
-from tasks.roll.step import Stepper, Stopped
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll.due import Due
+from standfastctl.tasks.lock import Held
+from standfastctl.tasks.roll.roll import Roll
+from standfastctl.tasks.roll.step import Stepper, Stopped
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

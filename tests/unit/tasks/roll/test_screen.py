@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster.roll.due import Due
-from tasks.roll.screen import View
+from standfastctl.cluster.roll.due import Due
+from standfastctl.tasks.roll.screen import View
 
 
 @pytest.mark.parametrize("text", ["row[price] -> row[amount]", 're.split("[/,]", row)', "a:id:b"])

@@ -6,14 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-import connect
-from cluster.observed.seen import Snapshot
-from cluster.roll import commands
-from cluster.roll.due import Due
-from tasks.roll import step as golive
-from tasks.roll.journal import Journal
-from tasks.roll.screen import View
-from tasks.roll.step import Stepper, Stopped, Unwell
+from standfastctl import connect
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.roll import commands
+from standfastctl.cluster.roll.due import Due
+from standfastctl.tasks.roll import step as golive
+from standfastctl.tasks.roll.journal import Journal
+from standfastctl.tasks.roll.screen import View
+from standfastctl.tasks.roll.step import Stepper, Stopped, Unwell
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from cluster.observed.snapshot import snapshot
-from cluster.roll.due import Due
-from cluster.status.overview import HostView, Lag, LastRoll, Process
-from tasks.status.screen import behind, process, span
-from tasks.status.status import Status, as_object, judged, rendered, show
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.status.overview import HostView, Lag, LastRoll, Process
+from standfastctl.tasks.status.screen import behind, process, span
+from standfastctl.tasks.status.status import Status, as_object, judged, rendered, show
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 
@@ -150,7 +150,7 @@ def test_a_stale_process_is_marked_and_named() -> None:
     step = Due("kafka1", "kafka", "kafka.service", "restart", "b", "a", ("x: 1 -> 2",))
     steps = {("kafka1", "kafka"): step}
     seen = captured.seen("healthy")
-    from cluster.status.overview import overview
+    from standfastctl.cluster.status.overview import overview
 
     shown = replace(shown, steps=steps, overview=overview(LAB, seen, steps))
     lines = drawn(shown).splitlines()
@@ -201,7 +201,7 @@ def test_the_json_has_the_same_keys_whatever_is_dead(name: str) -> None:
 
 
 def test_the_docstring_documents_every_key() -> None:
-    from tasks.status import status as module
+    from standfastctl.tasks.status import status as module
 
     text = module.__doc__ or ""
     disk = as_object(status("healthy"))["hosts"]["kafka1"]["disk"]

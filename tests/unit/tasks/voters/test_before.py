@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.model import Cluster
-from cluster.observed.seen import BARE, Registry, Snapshot, VoterSeen
-from cluster.voters.between import voters_of, with_voters
-from tasks.voters import before
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import BARE, Registry, Snapshot, VoterSeen
+from standfastctl.cluster.voters.between import voters_of, with_voters
+from standfastctl.tasks.voters import before
 from tests.unit import verify_base
 from tests.unit.snapshots_base import LAB, seen
 

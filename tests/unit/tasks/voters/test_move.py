@@ -12,15 +12,15 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-import connect
-from cluster.model import Cluster, Firewall
-from cluster.recovery.ensemble import Refused
-from cluster.roll.due import Due
-from cluster.voters import commands
-from cluster.voters.between import read, voters_of, with_voters
-from cluster.voters.steps import Voters
-from tasks.voters import move
-from tasks.voters.move import Move, Voting
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster, Firewall
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.voters import commands
+from standfastctl.cluster.voters.between import read, voters_of, with_voters
+from standfastctl.cluster.voters.steps import Voters
+from standfastctl.tasks.voters import move
+from standfastctl.tasks.voters.move import Move, Voting
 from tests.unit.verify_base import lab
 
 FIVE = lab()

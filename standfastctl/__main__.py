@@ -1,0 +1,5 @@
+"""`python -m standfastctl`."""
+
+from standfastctl.cli import main
+
+main()

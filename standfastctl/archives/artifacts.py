@@ -1,0 +1,143 @@
+"""The archives that a cluster's hosts get, as they lie on the controller, and where each host
+unpacks them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import platform
+import threading
+from functools import cache
+from pathlib import Path
+
+from standfastctl.archives import crypto, jars, pytree, stamp
+from standfastctl.archives.archive import Layout, inspect
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.files.layout import OURS, PROGRAMS
+from standfastctl.cluster.files.render import Artifact, Artifacts
+from standfastctl.cluster.model import Cluster, Script, Server
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
+from standfastctl.paths import PROJECT
+
+OUT = PROJECT / "build" / "dist"
+KEPT = 12  # hexadecimal digits of a SHA-256 in a folder's name
+_building = threading.Lock()  # every host asks for the same archives at the same time
+
+
+def artifacts(cluster: Cluster) -> Artifacts:
+    """What the cluster's hosts hold. Raises BuildError where an archive is missing, or is none.
+
+    The folder of a host's Python libraries is named after their sources, not after their bytes. The
+    bytes differ from one release of Debian to the next, and the same unit must serve on each.
+    """
+    kafka = _inspected(cluster.kafka, "kafka")
+    zookeeper = _inspected(cluster.zookeeper, "zookeeper")
+    protocol = cluster.kafka.settings.get(PROTOCOL, "")
+    if protocol and is_older(newest(kafka.version), protocol):
+        what = f"is {protocol}, and Kafka {kafka.version} does not know that: leave it out"
+        raise BuildError(f"kafka.settings.{PROTOCOL}", what)
+    sources = [*pytree.sources(), pytree.CONSUMERS / "requirements.lock"]
+    # With their paths: a package with a file moved is another package.
+    host = _digest(*(str(path.relative_to(pytree.CONSUMERS)) for path in sources), *sources)
+    return Artifacts(
+        kafka=_server(kafka),
+        zookeeper=_server(zookeeper),
+        host=Artifact(f"{PROGRAMS}/host/{host}", link=OURS),
+        agent=_locked("agent"),
+        crypto=_locked("crypto"),
+        scripts={
+            c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(_requirements(c))}")
+            for c in cluster.consumers.values()
+            if isinstance(c, Script) and c.requirements
+        },
+    )
+
+
+def _locked(name: str) -> Artifact:
+    """An archive of one of Maven's artifacts; its folder is the same on every kind of machine."""
+    jar, *_ = jars.read_lock()[name].values()
+    version = jar.coordinates.rpartition(":")[2]
+    return Artifact(f"{PROGRAMS}/{name}/{version}-{jar.sha256[:KEPT]}", version=version)
+
+
+def agent_archive() -> Path:
+    """Prometheus' JMX agent. Raises BuildError where it was not built."""
+    if not (archive := OUT / f"agent-{_locked('agent').version}.tar").exists():
+        raise BuildError(str(archive), "is missing: make dist")
+    return archive
+
+
+def crypto_place(machine: str) -> Path:
+    """Where the crypto provider's archive for a machine (`uname -m`) lies, once it is built."""
+    return OUT / f"crypto-{_locked('crypto').version}-{machine}.tar"
+
+
+@cache
+def crypto_archive(machine: str) -> Path:
+    """That archive, built where it is not up to date. Raises BuildError."""
+    with _building:
+        crypto.build(machine, crypto_place(machine))
+    return crypto_place(machine)
+
+
+def _inspected(server: Server, service: str) -> Layout:
+    """The layout of a server's archive, once it has the checksum that the inventory gives it. The
+    machines check what arrives there.
+    """
+    if wanted := server.checksum:
+        kind = "sha256" if len(wanted) == 64 else "sha512"
+        try:
+            with server.archive.open("rb") as file:
+                found = hashlib.file_digest(file, kind).hexdigest()
+        except FileNotFoundError:
+            found = wanted  # which is said below
+        if found != wanted:
+            ours = "`make dist` builds it from the jars that dist/jars.lock pins: remove this key"
+            remedy = ours if server.archive.parent == OUT else "fetch it again"
+            what = f"is {wanted[:12]}…, and {server.archive} has {found[:12]}…: {remedy}"
+            raise BuildError(f"{service}.checksum", what)
+    return inspect(server.archive, service)
+
+
+def _server(of: Layout) -> Artifact:
+    """Its folder says which version it is, so that the unit does which names it."""
+    folder = f"{PROGRAMS}/{of.service}/{of.version}-{of.sha256[:KEPT]}"
+    return Artifact(folder, of.strip, version=of.version)
+
+
+@cache
+def host_archive(release: str, machine: str) -> Path:
+    """Our own programs for a release's Python on a machine (`uname -m`), built where they are not
+    up to date. Raises BuildError.
+    """
+    python, out = _tree("host", release, machine)
+    with _building:
+        pytree.build_host(python, out, machine)
+    return out
+
+
+def script_archive(script: Script, release: str, machine: str) -> Path:
+    """The libraries that a user's script requires, likewise. Raises BuildError."""
+    python, out = _tree(script.name, release, machine)
+    with _building:
+        return pytree.build_tree(_requirements(script), python, out, machine)
+
+
+def _tree(name: str, release: str, machine: str) -> tuple[str, Path]:
+    """The Python that a tree is for, and its archive; one for another kind of machine than the
+    controller says so.
+    """
+    python = RELEASES[release].python
+    other = "" if machine == platform.machine() else f"-{machine}"
+    return python, OUT / f"{name}-{pytree.tag(python)}{other}.tar"
+
+
+def _requirements(script: Script) -> Path:
+    assert script.requirements is not None
+    return PROJECT / script.requirements
+
+
+def _digest(*inputs: str | Path) -> str:
+    """Over texts and files' contents, and the code that builds a tree of them."""
+    return stamp.digest([*inputs, Path(pytree.__file__)])[:KEPT]

@@ -1,0 +1,381 @@
+"""Render every file that a host holds, as immutable sets under their fingerprint.
+
+The one way from the inventory to a host's files: the roles stage what this returns, the
+verification compares the hosts with it, and a plan shows the difference.
+
+Over 300 lines: it is the one list of all files of all machines.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cache, cached_property
+from typing import Any
+
+from standfastctl.cluster.files import layout, readback
+from standfastctl.cluster.files.entrances import Entrance, entrances, listens, of_monitor
+from standfastctl.cluster.files.templating import as_yaml, environment
+from standfastctl.cluster.files.unitfile import quoted
+from standfastctl.cluster.model import (
+    Cluster,
+    Collector,
+    Host,
+    Machine,
+    Monitor,
+    PostgresqlSink,
+    Script,
+    Stage,
+    Witness,
+)
+from standfastctl.cluster.monitoring import agent, rules
+from standfastctl.cluster.security.grants import grants
+from standfastctl.cluster.security.identities import MONITORING, subject
+from standfastctl.cluster.security.quotas import quotas
+from standfastctl.cluster.settings import values as settings
+from standfastctl.cluster.settings.protocol import newest
+from standfastctl.paths import PROJECT
+
+KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to read aloud
+
+
+@dataclass(frozen=True)
+class Artifact:
+    """An archive that a host holds unpacked at `path`, without the first `strip` folders of its
+    names. `link`, if set, always leads to the newest version. `version` is the program's.
+    """
+
+    path: str
+    strip: int = 0
+    link: str | None = None
+    version: str = ""
+
+
+@dataclass(frozen=True)
+class Artifacts:
+    """What is installed beside the rendered files; `scripts` maps a consumer's name to its own
+    libraries.
+    """
+
+    kafka: Artifact
+    zookeeper: Artifact
+    host: Artifact
+    agent: Artifact
+    crypto: Artifact
+    scripts: Mapping[str, Artifact] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class FileSet:
+    """The files of one service on one host.
+
+    `service` names the folder in layout.SETS, `unit` its systemd unit (None where nothing runs),
+    `user` whom the service runs as. `files` maps a name to its text, `links` to where the system
+    looks for it. `secrets` names those that only that user may read, and that are never shown.
+    """
+
+    service: str
+    unit: str | None
+    user: str
+    files: Mapping[str, str]
+    links: Mapping[str, str] = field(default_factory=dict)
+    secrets: frozenset[str] = frozenset()
+
+    @cached_property
+    def digests(self) -> dict[str, str]:
+        """SHA-256 (hexadecimal) of each file, by name."""
+        return {name: sha256(text) for name, text in sorted(self.files.items())}
+
+    @cached_property
+    def fingerprint(self) -> str:
+        """The name of the set's folder."""
+        return fingerprint(self.user, self.digests)
+
+    @property
+    def targets(self) -> dict[str, str]:
+        """Where each of the set's links must lead, by the link's path."""
+        current = f"{layout.SETS}/{self.service}/current"
+        return {path: f"{current}/{name}" for name, path in self.links.items()}
+
+    @property
+    def path(self) -> str:
+        """Where the set lies on its host."""
+        return f"{layout.SETS}/{self.service}/{self.fingerprint}"
+
+
+def fingerprint(user: str, digests: Mapping[str, str]) -> str:
+    """The first 16 hexadecimal digits of a SHA-256 over a set's user, file names and digests."""
+    return sha256(json.dumps([user, dict(sorted(digests.items()))]))[:KEPT]
+
+
+def sha256(text: str) -> str:
+    """SHA-256 of a text's UTF-8 bytes, hexadecimal."""
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[FileSet]:
+    """Every set that `machine` holds, in the order in which its services start."""
+    render = _Renderer(cluster, artifacts)
+    if machine.name in cluster.monitors:
+        return render.monitor(cluster.monitors[machine.name])
+    if not isinstance(machine, Host | Witness):
+        return []
+    sets = [render.base(machine)]
+    if cluster.firewall:
+        sets.append(render.firewall(entrances(cluster, cluster.firewall)))
+    if machine.name in cluster.voters:
+        sets.append(render.zookeeper(machine))
+    if isinstance(machine, Host):
+        sets += [render.kafka(machine), render.topics()]
+    sets += [render.probe(machine), render.alert(machine), render.metrics(machine)]
+    if isinstance(machine, Host):
+        sets.append(render.guardian(machine))
+        sets += [render.consumer(machine, consumer) for consumer in cluster.consumers.values()]
+    return sets
+
+
+def page(cluster: Cluster, monitor: Monitor | None = None) -> str:
+    """page.toml, for a monitor or for `fab page`."""
+    return environment().get_template("page/page.toml.j2").render(
+        cluster=cluster, machine=monitor, listens=monitor and listens(cluster, monitor),
+        demand=settings.demand(cluster), alarms=rules.alarms(), plain=rules.plain,
+    )  # fmt: skip
+
+
+class _Renderer:
+    """The templates with what all of them are given: the cluster and where its archives lie."""
+
+    def __init__(self, cluster: Cluster, artifacts: Artifacts) -> None:
+        self.cluster = cluster
+        self.artifacts = artifacts
+        self.templates = environment()
+        jar = f"{artifacts.agent.path}/libs/jmx_prometheus_javaagent-{artifacts.agent.version}.jar"
+        self.jar = jar if cluster.metrics.jmx else ""
+
+    def text(self, service: str, template: str, **values: object) -> str:
+        text = self.templates.get_template(f"{template}.j2").render(
+            cluster=self.cluster,
+            artifacts=self.artifacts,
+            etc=f"{layout.SETS}/{service}",
+            run=f"{layout.RUN}/{service}",
+            layout=layout,
+            jar=self.jar,
+            **values,
+        )
+        readback.check(template, text, values)
+        return text
+
+    def _zookeepers(self, machine: Host | Witness, own: bool = True) -> list[str]:
+        """Every voter as "address:port", with the machine's `own` first: the nearest answer is the
+        fastest.
+        """
+        voters, port = self.cluster.voters, self.cluster.ports.zookeeper
+        first = [machine] if own and machine.name in voters else []
+        others = [v for v in voters.values() if v.name != machine.name]
+        return [f"{v.address}:{port}" for v in [*first, *others]]
+
+    def set_of(
+        self,
+        service: str,
+        user: str,
+        *names: str,
+        links: Mapping[str, str] | None = None,
+        **values: object,
+    ) -> FileSet:
+        files = {n: self.text(service, f"{service}/{n}", user=user, **values) for n in names}
+        units = [name for name in names if name.endswith(".service")]
+        return FileSet(service, next(iter(units), None), user, files, links or _unit_link(*units))
+
+    def base(self, machine: Host | Witness) -> FileSet:
+        links = {
+            "sysusers.conf": layout.USERS,
+            "sysctl.conf": layout.SYSCTL,
+            "time-wait.conf": f"{layout.UNITS}/systemd-time-wait-sync.service.d/standfast.conf",
+            "chrony-wait.conf": f"{layout.UNITS}/chrony-wait.service.d/standfast.conf",
+            "ntpsec-wait.conf": f"{layout.UNITS}/ntpsec-wait.service.d/standfast.conf",
+            "profile.sh": layout.PROFILE,
+            "needrestart.conf": "/etc/needrestart/conf.d/standfast.conf",
+            "apt.conf": "/etc/apt/apt.conf.d/99standfast",
+        }
+        # A witness has no Kafka, and none of its tools.
+        more = ["client.conf"] if self.cluster.tls and isinstance(machine, Host) else []
+        more += [layout.SECURING] if Stage.PLAINTEXT < self.cluster.stage < Stage.SECURE else []
+        return self.set_of(
+            "base", "root", *links, *more, links=links,
+            voter=machine.name in self.cluster.voters, broker=isinstance(machine, Host),
+        )  # fmt: skip
+
+    def firewall(self, ways: list[Entrance]) -> FileSet:
+        """The firewall's set. It has no process, so a deploy makes it live (roles/firewall)."""
+        links = {
+            layout.FIREWALL: f"{layout.UNITS}/{layout.FIREWALL}",
+            "nftables.conf": f"{layout.UNITS}/nftables.service.d/standfast.conf",
+        }
+        files = self.set_of("firewall", "root", "firewall.nft", *links, links=links, entrances=ways)
+        return replace(files, unit=None)
+
+    def server(self, name: str, machine: Host | Witness, *files: str, **values: Any) -> FileSet:
+        """The set of "kafka" or "zookeeper": its own `files`, and what both need to run in Java."""
+        native = name in self.cluster.native_crypto(machine.name)
+        jars = [f"{getattr(self.artifacts, name).path}/libs/*"]
+        files += (f"{name}.service", f"{name}-classes.service")
+        if self.jar:
+            jars.append(self.jar)
+            files += ("agent.yml",)
+        if native:
+            # In front: Java would keep a class-data archive whose jars begin the class path.
+            jars.insert(0, f"{self.artifacts.crypto.path}/libs/provider.jar")
+            files += ("java.security",)
+        return self.set_of(
+            name, name, *files, machine=machine, agent=_agent(name), native=native,
+            classpath=":".join(jars), **values,
+        )  # fmt: skip
+
+    def zookeeper(self, machine: Host | Witness) -> FileSet:
+        return self.server(
+            "zookeeper", machine, "zookeeper.properties", "logback.xml",
+            settings=settings.zookeeper_settings(self.cluster, machine),
+            others=",".join(self._zookeepers(machine, own=False)),
+        )  # fmt: skip
+
+    def kafka(self, machine: Host) -> FileSet:
+        protocol = newest(self.artifacts.kafka.version)
+        rows = settings.broker_settings(self.cluster, machine, protocol)
+        return self.server(
+            "kafka", machine, "server.properties", "log4j.properties",
+            settings=rows, flush=_flushes(rows), zookeepers=",".join(self._zookeepers(machine)),
+        )  # fmt: skip
+
+    def topics(self) -> FileSet:
+        cluster = self.cluster
+        # Before that stage anybody could read the passwords' hashes in ZooKeeper.
+        passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
+        found = self.set_of(
+            "topics", "root", "topics.toml",
+            bootstrap=cluster.bootstrap.split(","),
+            brokers=sorted(h.broker_id for h in cluster.hosts.values()),
+            topics=[(t, settings.topic_settings(cluster, t)) for t in cluster.all_topics.values()],
+            owner=subject(cluster.name, "kafka") if cluster.stage == Stage.SECURE else "",
+            grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
+        )  # fmt: skip
+        if not passwords:
+            return found
+        own = "passwords.toml"
+        text = self.text("topics", f"topics/{own}", passwords=passwords)
+        files = {**found.files, own: text}
+        return replace(found, files=files, secrets=frozenset({own}))
+
+    def probe(self, machine: Host | Witness) -> FileSet:
+        cluster = self.cluster
+        rows = settings.broker_settings(cluster, next(iter(cluster.hosts.values())))
+        return self.set_of(
+            "probe", "standfast-probe", "probe.toml", "standfast-probe.service",
+            machine=machine,
+            # The probe cannot see its own restarts: it counts from its first look.
+            units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
+            zookeeper_peers=self._zookeepers(machine, own=False),
+            kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
+            min_isr=_min_isr(rows),
+        )  # fmt: skip
+
+    def alert(self, machine: Machine) -> FileSet:
+        user = "standfast-alert"
+        found = self.set_of("alert", user, "alert.toml", "standfast-alert.service", machine=machine)
+        # A webhook's address may be its only credential.
+        to = self.cluster.alert
+        secrets = frozenset({"alert.toml"} if to.webhook or to.proxy else ())
+        return replace(found, secrets=secrets)
+
+    def metrics(self, machine: Host | Witness) -> FileSet:
+        names = ("web.yml", "standfast-metrics.service")
+        return self.set_of("metrics", "standfast-metrics", *names, machine=machine)
+
+    def monitor(self, machine: Monitor) -> list[FileSet]:
+        cluster, wall = self.cluster, self.cluster.firewall
+
+        def service(name: str, *files: str, **values: Any) -> FileSet:
+            return self.set_of(
+                name, "standfast-monitor", *files, f"standfast-{name}.service",
+                machine=machine, listens=listens(cluster, machine), **values,
+            )  # fmt: skip
+
+        routes, shown = service("alertmanager", "alertmanager.yml"), service("page")
+        if machine.alertmanager:  # it has the keys to the site's pagers
+            own = {"alertmanager.yml": machine.alertmanager.read_text("utf-8")}
+            routes = replace(routes, files={**routes.files, **own}, secrets=frozenset(own))
+        scrape = rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}")
+        alerts, users = rules.rules(cluster), {"sysusers.conf": layout.USERS}
+        return [
+            self.set_of("base", "root", *users, links=users, voter=False, broker=False),
+            *([self.firewall(of_monitor(cluster, wall, machine))] if wall else []),
+            self.alert(machine),
+            replace(shown, files={**shown.files, "page.toml": page(cluster, machine)}),
+            routes,
+            service("prometheus", "prometheus.yml", "rules.yml", rules=alerts, scrape=scrape),
+        ]
+
+    def guardian(self, machine: Host) -> FileSet:
+        rows = settings.broker_settings(self.cluster, machine)
+        return self.set_of(
+            "guardian", "kafka", "guardian.toml", "standfast-guardian.service",
+            machine=machine, zookeepers=self._zookeepers(machine),
+            min_isr=_min_isr(rows),
+            flush=_flushes(rows),
+        )  # fmt: skip
+
+    def consumer(self, machine: Host, consumer: Collector | Script) -> FileSet:
+        cluster, name = self.cluster, consumer.name
+        unit = f"consumer-{name}.service"
+        files: dict[str, str] = {}
+        secrets: frozenset[str] = frozenset()
+        values: dict[str, object] = {"machine": machine, "consumer": consumer}
+        if isinstance(consumer, Collector):
+            sink = cluster.sinks[consumer.sink]
+            files["collector.toml"] = self.text(
+                name, "consumers/collector.toml", sink=sink,
+                risk=cluster.risks.get(f"sinks.{sink.name}.kind"),
+                bootstrap=cluster.bootstrap.split(","), **values,
+            )  # fmt: skip
+            if logins := sink.logins():
+                files["pgpass"] = readback.pgpass(logins)
+                secrets = frozenset({"pgpass"})
+            if isinstance(sink, PostgresqlSink) and sink.authority:
+                files["sink-ca.crt"] = sink.trusted()
+            running: dict[str, object] = {"command": None, "watchdog": True}
+        else:
+            own = self.artifacts.scripts.get(name)
+            libraries = [*([own] if own else []), self.artifacts.host]
+            running = {
+                "command": quoted(consumer.command),
+                "watchdog": consumer.watchdog,
+                "pythonpath": ":".join(f"{a.path}/lib" for a in libraries),
+            }
+            files |= {path.name: (PROJECT / path).read_text("utf-8") for path in consumer.files}
+        files[unit] = self.text(name, "consumers/consumer.service", **values, **running)
+        for kind, rows in (
+            ("consumer", settings.consumer_settings(cluster, consumer)),
+            ("producer", settings.producer_settings(cluster, name)),
+        ):
+            template = f"consumers/{kind}.properties"
+            files[f"{kind}.properties"] = self.text(name, template, settings=rows, **values)
+        return FileSet(name, unit, "standfast", files, _unit_link(unit), secrets)
+
+
+@cache  # the text is the same for every host
+def _agent(server: str) -> str:
+    return as_yaml(agent.configuration(server))
+
+
+def _flushes(rows: Iterable[settings.Setting]) -> bool:
+    """Whether a broker flushes each record before it acknowledges it."""
+    return any(r.name == "log.flush.interval.messages" and r.value == "1" for r in rows)
+
+
+def _min_isr(rows: Iterable[settings.Setting]) -> str:
+    return next(row.value for row in rows if row.name == "min.insync.replicas")
+
+
+def _unit_link(*units: str) -> dict[str, str]:
+    return {unit: f"{layout.UNITS}/{unit}" for unit in units}

@@ -1,0 +1,231 @@
+"""Whether a machine is fit for what runs on it: clock, disk, kernel, versions, ports.
+
+Each check is a pure function of what was seen over SSH, and returns findings.
+"""
+
+from __future__ import annotations
+
+import re
+import statistics
+from collections.abc import Mapping
+from itertools import zip_longest
+
+from standfastctl.cluster.files.difference import properties
+from standfastctl.cluster.files.entrances import LOOPBACK, listens
+from standfastctl.cluster.files.layout import FIREWALL, KAFKA, SYSCTL
+from standfastctl.cluster.health.finding import DEPLOY, Finding
+from standfastctl.cluster.model import UNITS, Cluster, Host, Monitor, Node
+from standfastctl.cluster.observed.seen import ClockSeen, DiskSeen, MachineSeen
+from standfastctl.cluster.releases import RELEASES
+from standfastctl.cluster.settings import disk
+from standfastctl.cluster.settings.values import demand
+from standfastctl.cluster.sizes import show_size
+
+ZOOKEEPER = UNITS["zookeeper"]
+MOST_OFF = 0.5  # seconds
+GOOD = {"ext4", "xfs"}
+# With these mount options a power cut may lose flushed data, or write metadata before its data.
+UNSAFE = {"nobarrier", "barrier=0", "data=writeback"}
+
+
+def versions(seen: MachineSeen) -> list[Finding]:
+    """Find an unknown OS release, or a Java or Python version that does not match the release."""
+    release = RELEASES.get(seen.release)
+    if release is None:
+        known = " or ".join(RELEASES)
+        return [Finding("release", known, seen.release or "unknown", "cat /etc/os-release")]
+    found = []
+    if seen.python != release.python:
+        found.append(Finding("python3", release.python, seen.python, "python3 --version"))
+    wanted = re.sub(r"\D", "", release.java)
+    for unit, version in seen.java.items():
+        if version.split(".")[0] != wanted:
+            where = f"update-alternatives --display java; {DEPLOY}, then fab patch"
+            found.append(Finding(unit, f"Java {wanted}", version or "unknown", where))
+    return found
+
+
+def kernel(sysctl_conf: str, seen: MachineSeen) -> list[Finding]:
+    """Return a finding for each kernel setting that differs from the rendered sysctl.conf."""
+    found = []
+    for name, value in properties(sysctl_conf).items():
+        here = seen.sysctl.get(name)
+        if here and name == "vm.max_map_count" and int(here.value or 0) > int(value):
+            continue  # a minimum: the site may want more
+        if here is None or here.value != value:
+            closed = bool(seen.container) and here is not None and not here.writable
+            where = (
+                f"read-only in this container ({seen.container}): set it on the machine outside"
+                if closed
+                else f"sysctl {name}; sysctl --load {SYSCTL}"
+            )
+            now = here.value if here and here.value else "unknown"
+            found.append(Finding(name, value, now, where, not closed))
+    return found
+
+
+def clock(name: str, seen: Mapping[str, ClockSeen]) -> list[Finding]:
+    """Return a finding if the clock of `name` is more than half a second off the controller's or
+    the machines' median, or cannot be measured that exactly.
+    """
+    own = seen[name]
+    others = [c.offset for n, c in seen.items() if n != name]
+    middle = statistics.median([c.offset for c in seen.values()])
+    expected = f"within {MOST_OFF:g} s"
+    found = []
+    if own.uncertainty > MOST_OFF:
+        now = f"known to {own.uncertainty:.2f} s only: the connection is too slow"
+        return [Finding("clock", expected, now, f"chronyc tracking, or timedatectl, on {name}")]
+    if abs(own.offset) - own.uncertainty > MOST_OFF:
+        where = f"timedatectl on {name}: retention and time stamps go by this clock"
+        if others and abs(middle) > MOST_OFF >= abs(own.offset - middle):
+            where = "the machines agree with each other: it is this controller's clock"
+        now = f"{own.offset:+.2f} s against the controller"
+        found.append(Finding("clock", expected, now, where))
+    elif others and abs(own.offset - middle) - own.uncertainty > MOST_OFF:
+        now = f"{own.offset - middle:+.2f} s against the other machines"
+        found.append(Finding("clock", expected, now, f"timedatectl on {name}"))
+    return found
+
+
+def synchronised(seen: MachineSeen) -> list[Finding]:
+    """Return a finding if no time server synchronises the clock."""
+    if seen.synchronised:
+        return []
+    where = (
+        "timedatectl; is a time server in reach? (systemd-timesyncd, chrony)"
+        if seen.can_synchronise
+        else f"the clock of a container ({seen.container}) is its machine's: look there"
+    )
+    return [Finding("clock", "synchronised (NTP)", "not synchronised", where, seen.can_synchronise)]
+
+
+def large_enough(cluster: Cluster, host: Host, path: str, seen: MachineSeen) -> list[Finding]:
+    """Return a finding if the disk is missing, or smaller than the inventory declares."""
+    here, declared = seen.disks.get(path), cluster.disk_of(host)
+    if here is None:
+        return [Finding(path, "a directory", "none", DEPLOY)]
+    if here.size >= declared:
+        return []
+    where = f"df {path}; is its disk mounted? In the inventory: hosts.{host.name}.disk"
+    return [Finding(path, f"{show_size(declared)}, as declared", show_size(here.size), where)]
+
+
+def room(cluster: Cluster, path: str, seen: MachineSeen) -> list[Finding]:
+    """Find a disk that is missing, nearly full, or left too little room for the promise."""
+    here = seen.disks.get(path)
+    if here is None:
+        return [Finding(path, "a directory", "none", DEPLOY)]
+    wanted = demand(cluster)
+    needed, left = wanted.per_day * wanted.days, here.free + here.used
+    found = []
+    if left < needed:
+        expected = f"room for {show_size(needed)}: {wanted.days:g} x {show_size(wanted.per_day)}"
+        now = f"{show_size(left)}, what Kafka holds already included"
+        where = "du -xh --max-depth=2 / on this machine: what else is there?"
+        found.append(Finding(path, expected, now, where))
+    return found + free(path, here)
+
+
+def nearly_full(free: float, size: float) -> bool:
+    """Whether less than a tenth of a disk is free: a replica that fetches anew may not fit."""
+    return free < disk.LEAST_FREE * size
+
+
+def free(what: str, seen: DiskSeen) -> list[Finding]:
+    """Return a finding if less than a tenth of the disk is free."""
+    if not nearly_full(seen.free, seen.size):
+        return []
+    expected = f"at least {show_size(disk.LEAST_FREE * seen.size)} free (a tenth)"
+    now = f"{show_size(seen.free)}, and Kafka holds {show_size(seen.used)}"
+    return [Finding(what, expected, now, "free some; or a larger disk, or a shorter promise")]
+
+
+def file_system(path: str, seen: MachineSeen) -> list[Finding]:
+    """Return a finding unless the data is on ext4 or XFS, mounted with safe options."""
+    here = seen.disks.get(path)
+    if here is None:
+        return [Finding(path, "a directory", "none", DEPLOY)]
+    unsafe = [option for option in here.options if option in UNSAFE]
+    if unsafe:
+        now, why = f"mounted with {', '.join(unsafe)}", "a power cut loses what was acknowledged"
+        where = f"findmnt -T {path}; take it out of /etc/fstab: {why}"
+        return [Finding(path, "barriers, and data=ordered", now, where)]
+    if here.kind in GOOD:
+        return []
+    hidden = bool(seen.container) and here.kind == "overlay"
+    where = (
+        "a container's overlay: the disk under it is not seen from in here"
+        if hidden
+        else f"findmnt -T {path}: put {KAFKA} on a disk of its own with ext4 or XFS"
+    )
+    return [Finding(path, " or ".join(sorted(GOOD)), here.kind or "unknown", where, not hidden)]
+
+
+def firewall(seen: MachineSeen) -> list[Finding]:
+    """Return a finding if the loaded rules differ from the current file, or a boot loses them."""
+    if (here := seen.firewall) is None or here.holds:
+        return []
+    if here.as_meant:
+        return [Finding(FIREWALL, "enabled", "not loaded at the next boot", DEPLOY)]
+    both = zip_longest(here.meant.splitlines(), here.loaded.splitlines(), fillvalue="")
+    meant, loaded = next((m, x) for m, x in both if m != x) if here.loaded else ("", "")
+    expected = meant.strip() or ("no such rule" if loaded else "rules that let in who is declared")
+    where = f"nft list table inet standfast: who changed it? {DEPLOY}"
+    return [Finding("firewall", expected, loaded.strip() or "nothing", where)]
+
+
+def other_firewalls(cluster: Cluster, seen: MachineSeen) -> list[Finding]:
+    """Return a finding if ufw or firewalld is active: a packet must pass it and our rules."""
+    beside = seen.firewall.beside if seen.firewall else ()
+    ports = ", ".join(map(str, (*cluster.kafka_ports, *cluster.voter_ports, cluster.ports.metrics)))
+    close = {"ufw": "ufw disable", "firewalld": "systemctl disable --now firewalld"}
+    return [
+        Finding(
+            name, "no firewall beside ours", "active", f"let TCP {ports} in there too, or {how}"
+        )
+        for name, how in close.items()
+        if name in beside
+    ]
+
+
+def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> list[Finding]:
+    """Find servers that do not listen at their addresses, or that listen elsewhere."""
+    numbers = cluster.ports
+    expected = {}
+    if machine.name in cluster.voters:
+        expected = dict.fromkeys((numbers.zookeeper, numbers.zookeeper_election), ZOOKEEPER)
+    if leads:  # only the ensemble's leader listens for followers
+        expected[numbers.zookeeper_peer] = ZOOKEEPER
+    if isinstance(machine, Host):
+        expected |= dict.fromkeys(cluster.kafka_ports, "kafka.service")
+    expected[numbers.metrics] = UNITS["metrics"]
+    places = {(machine.address, port): unit for port, unit in expected.items()}
+    places |= {(LOOPBACK, n): UNITS[of] for of, n in cluster.agents(machine.name).items()}
+    return _listening(places, seen)
+
+
+def monitor_ports(cluster: Cluster, monitor: Monitor, seen: MachineSeen) -> list[Finding]:
+    """Find a monitor's services that do not listen where they should, or listen elsewhere."""
+    at = dict.fromkeys(monitor.ports, listens(cluster, monitor)) | {"alertmanager": LOOPBACK}
+    places = {(at[name], port): f"standfast-{name}.service" for name, port in monitor.ports.items()}
+    return _listening(places, seen)
+
+
+def _listening(places: Mapping[tuple[str, int], str], seen: MachineSeen) -> list[Finding]:
+    """Find missing and stray listeners. `places` maps (address, port) to the expected unit."""
+    ours = {process.pid: unit for unit, process in seen.processes.items()}
+    found = []
+    for (address, port), unit in places.items():
+        place = [x for x in seen.listeners if (x.port, x.address) == (port, address)]
+        if not any(ours.get(x.pid) == unit for x in place):
+            held = f"{place[0].program} (process {place[0].pid})" if place else "nobody listens"
+            where = f"ss -ltnp 'sport = :{port}'; journalctl -u {unit}"
+            found.append(Finding(f"{address}:{port}", unit, held, where))
+    numbers = {port for _, port in places}
+    for x in seen.listeners:
+        if (x.address, x.port) not in places and (x.pid in ours or x.port in numbers):
+            unit = ours.get(x.pid, f"{x.program} (process {x.pid})")
+            where = f"ss -ltnp 'sport = :{x.port}': nobody should reach it there"
+            found.append(Finding(f"{x.address}:{x.port}", "no listener", unit, where))
+    return found

@@ -1,0 +1,245 @@
+"""Check topics, sinks and consumers: their names, and that their references exist."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Iterable
+from itertools import takewhile
+from pathlib import Path
+
+from standfastctl.cluster import fields
+from standfastctl.cluster.inventory.draft import Draft
+from standfastctl.cluster.model import Collector, PostgresqlSink, Script
+from standfastctl.cluster.problems import did_you_mean, shown
+from standfastctl.cluster.settings import record_size
+from standfastctl.cluster.settings.values import FEED
+
+TOPIC_NAME = re.compile(r"[A-Za-z0-9._-]{1,249}")
+UNIT_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
+# systemd interprets some prefixes of a program's name: + means "run as root".
+PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
+RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host", "identity",
+            "kafka", "machine", "metrics", "monitoring", "operator", "packages", "postgresql",
+            "probe", "root", "standfast", "topics", "zookeeper")  # fmt: skip
+# What a consumer's folder already holds, or will.
+RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")
+
+
+def check_references(d: Draft) -> None:
+    """Add the problems of topics, sinks, consumers and revoked names to the draft."""
+    _topics(d)
+    _sinks(d)
+    for name, consumer in d.consumers.items():
+        path = f"consumers.{name}"
+        check_name(d, name, path, "it names a unit of systemd and a group of Kafka")
+        if consumer is None:
+            continue
+        check_topics(d, consumer.topics, f"{path}.topics")
+        if isinstance(consumer, Collector):
+            _collector(d, consumer, path)
+        else:
+            _script(d, consumer, path)
+    _circles(d)
+    _revoked(d)
+
+
+def check_name(d: Draft, name: str, path: str, why: str) -> None:
+    """Add a problem if `name` is invalid or reserved; `why` says what the name is used for."""
+    if not UNIT_NAME.fullmatch(name):
+        d.problem(
+            path,
+            "must be at most 31 lower-case letters, digits and hyphens, and begin with a"
+            f" letter: {why}",
+        )
+    elif name in RESERVED:
+        d.problem(path, f"{name} is a name of Standfast's own; take another")
+
+
+def _topics(d: Draft) -> None:
+    flat: dict[str, str] = {}
+    for name, topic in d.topics.items():
+        path = f"topics.{name}"
+        if not TOPIC_NAME.fullmatch(name) or name in (".", ".."):
+            d.problem(path, "must be at most 249 letters, digits, dots, hyphens and underscores")
+        elif name.startswith(("__", "standfast.")):
+            d.problem(
+                path, "topics that begin with __ or standfast. are Kafka's and Standfast's own"
+            )
+        same = flat.setdefault(name.replace(".", "_"), name)
+        if same != name:
+            d.problem(
+                path, f"Kafka cannot tell it from {same}: a dot and an underscore are one to it"
+            )
+        if topic is not None and topic.replication > len(d.hosts) >= 3:
+            d.problem(
+                f"{path}.replication",
+                f"must be at most {len(d.hosts)}, the number of hosts, is {topic.replication}",
+            )
+
+
+def _sinks(d: Draft) -> None:
+    databases = {entry.address for entry in d.databases.values() if entry is not None}
+    for name, sink in d.sinks.items():
+        if not UNIT_NAME.fullmatch(name):
+            d.problem(f"sinks.{name}", "must be at most 31 lower-case letters, digits and hyphens")
+        if not isinstance(sink, PostgresqlSink):
+            continue
+        if sink.sslmode and sink.sslmode.startswith("verify") != bool(sink.authority):
+            what = "verify-full and verify-ca need an authority, and no other mode takes one"
+            d.problem(f"sinks.{name}.sslmode", f"is {sink.sslmode}: {what}")
+        path = f"sinks.{name}.host"
+        if d.lab is not None:
+            if sink.host not in databases:
+                d.problem(
+                    path, f"must be the address of one of the lab's databases, is {sink.host}"
+                )
+        elif any(host == "localhost" or _is_loopback(host) for host in sink.host.split(",")):
+            d.problem(path, f"must be an address that every host reaches, is {sink.host}")
+
+
+def _is_loopback(text: str) -> bool:
+    try:
+        return ipaddress.ip_address(text).is_loopback
+    except ValueError:
+        return False
+
+
+def check_topics(d: Draft, topics: Iterable[str], path: str) -> None:
+    """Add a problem for each topic in the list at `path` that is unknown, or named twice."""
+    seen: set[str] = set()
+    for index, topic in enumerate(topics):
+        if topic not in d.topics:
+            d.problem(f"{path}[{index}]", _no_such(topic, "topics", d.topics))
+        elif topic in seen:
+            d.problem(f"{path}[{index}]", f"{topic} is named twice")
+        seen.add(topic)
+
+
+def _no_such(name: str, section: str, known: Iterable[str]) -> str:
+    known = list(known)
+    there = ", ".join(known) or "none"
+    return f"{name} is not one of `{section}`{did_you_mean(name, known) or f' ({there})'}"
+
+
+def _collector(d: Draft, consumer: Collector, path: str) -> None:
+    if consumer.sink not in d.sinks:
+        d.problem(f"{path}.sink", _no_such(consumer.sink, "sinks", d.sinks))
+    letter = consumer.dead_letter
+    if letter not in d.topics:
+        d.problem(f"{path}.dead_letter", _no_such(letter, "topics", d.topics))
+    elif letter in consumer.topics:
+        d.problem(
+            f"{path}.dead_letter",
+            f"{letter} is one of its own topics: a refused record would come back for ever",
+        )
+    else:
+        _letter_fits(d, consumer.topics, letter)
+
+
+def _circles(d: Draft) -> None:
+    """Refuse a collector whose dead letters lead into its own topics by way of others."""
+    collectors = {n: c for n, c in d.consumers.items() if isinstance(c, Collector)}
+    for name, own in collectors.items():
+        ways, behind = [own.dead_letter], set[str]()
+        while ways:
+            behind.add(topic := ways.pop())
+            letters = {c.dead_letter for c in collectors.values() if topic in c.topics}
+            ways += letters - behind
+        if own.dead_letter not in own.topics and (back := behind & set(own.topics)):
+            d.problem(
+                f"consumers.{name}.dead_letter",
+                f"the dead letters of {own.dead_letter} lead back to {min(back)}: a refused record"
+                " would go round for ever",
+            )
+
+
+def _letter_fits(d: Draft, topics: Iterable[str], letter: str) -> None:
+    brokers = d.kafka.settings if d.kafka else {}
+    own, *read = [topic.settings if topic else {} for topic in map(d.topics.get, [letter, *topics])]
+    if record_size.TOPICS not in own:
+        return
+    try:
+        size, *sizes = [record_size.set_limit(one, brokers) for one in (own, *read)]
+    except ValueError:
+        return  # not a number: another check reports that
+    least = max(sizes) + record_size.ROOM
+    if size < least:
+        d.problem(
+            f"topics.{letter}.settings.{record_size.TOPICS}",
+            f"must be at least {least}, is {size}: the largest record that {' and '.join(topics)}"
+            " take, with the reason beside it; or leave it out",
+        )
+
+
+def _script(d: Draft, script: Script, path: str) -> None:
+    check_topics(d, script.writes, f"{path}.writes")
+    taken = dict.fromkeys((*RENDERED, f"consumer-{script.name}.service"), "Standfast")
+    if not PROGRAM.fullmatch(script.command[0]):
+        d.problem(
+            f"{path}.command[0]",
+            f"must be a program's name or path, such as python3, is {shown(script.command[0])}",
+        )
+    for index, file in enumerate(script.files):
+        place = f"{path}.files[{index}]"
+        if wrong := _no_text(d.root, file):
+            d.problem(place, f"{wrong}: {file}")
+        own = file.name
+        if own in taken:
+            d.problem(
+                place, f"the name {own} is taken by {taken[own]}: all files lie in one folder"
+            )
+        taken[own] = str(file)
+    if script.requirements is not None:
+        _requirements(d, f"{path}.requirements", script.requirements)
+
+
+def _no_text(root: Path, file: Path) -> str | None:
+    """Return why a file of the inventory cannot go to the machines, or None if it can."""
+    if not (root / file).is_file():
+        return "no such file in the repository"
+    if not (root / file).resolve().is_relative_to(root.resolve()):
+        return "a link that leads out of the repository"
+    try:
+        fields.read(root / file)
+    except UnicodeDecodeError:
+        return "must be UTF-8 text"
+    except OSError as error:
+        return f"cannot be read ({error.strerror})"
+    return None
+
+
+def _requirements(d: Draft, place: str, file: Path) -> None:
+    if wrong := _no_text(d.root, file):
+        d.problem(place, f"{wrong}: {file}")
+        return
+    joined = re.sub(r"\\\n", " ", fields.read(d.root / file))
+    for number, line in enumerate(joined.splitlines(), start=1):
+        wanted = line.partition(" #")[0].strip()
+        if wanted and not wanted.startswith(("#", "--")) and "--hash=sha256:" not in wanted:
+            package = re.split(r"[\s;=<>~!\[]", wanted, maxsplit=1)[0]
+            d.problem(
+                place,
+                f"{file}: {package} (entry on line {number}) has no --hash=sha256:…;"
+                " make the file with pip-compile --generate-hashes",
+            )
+
+
+def _revoked(d: Draft) -> None:
+    """Refuse names that no certificate can have. The machines know which applications there were,
+    so a deploy checks the rest.
+    """
+    revoked = d.security.revoked if d.security else ()
+    for index, name in enumerate(revoked):
+        own, (base, dot, _) = d.applications.get(name), name.partition(".")
+        successors = [base, *(f"{base}.{number}" for number in range(2, len(revoked) + 2))]
+        if own and own.password_file:
+            what = f"{name} has no certificate; put another password into {own.password_file}"
+        elif not UNIT_NAME.fullmatch(base) or (base in RESERVED and base != FEED):
+            what = f"{name} is no application's name"
+        elif dot and name not in takewhile(revoked.__contains__, successors):
+            now = next(one for one in successors if one not in revoked)
+            what = f"{name} revokes nobody: the certificate of {base} is for {now}"
+        else:
+            continue
+        d.problem(f"security.revoked[{index}]", what)

@@ -1,0 +1,208 @@
+"""A draft: an inventory as far as it could be read. Each invalid entry is None."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Annotated, Any, TypeVar
+
+from pydantic import Field
+
+from standfastctl.cluster import fields, model
+from standfastctl.cluster.inventory.fit import fit, values
+from standfastctl.cluster.problems import Problem, no_such, shown
+
+E = TypeVar("E")
+REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "consumers")
+OPTIONAL = (
+    "lab", "hardened", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
+    "applications", "alert", "security", "monitors", "metrics", "accept_risk",
+)  # fmt: skip
+
+
+@dataclass(frozen=True)
+class Feed:
+    """The changes to the producer's settings."""
+
+    settings: fields.Settings = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class AcceptRisk:
+    """Why a value that could lose data is taken."""
+
+    setting: Annotated[
+        fields.Text, Field(description="the path of the setting, such as promise.retention_days")
+    ]
+    reason: Annotated[str, Field(description="why the risk is taken")]
+
+
+@dataclass
+class Draft:
+    """The entries by name; `problems` is what was found so far."""
+
+    raw: Mapping[str, Any]
+    root: Path
+    problems: list[Problem] = field(default_factory=list)
+    name: str | None = None
+    lab: str | None = None
+    ssh: model.Ssh | None = None
+    promise: model.Promise | None = None
+    ports: model.Ports | None = None
+    firewall: model.Firewall | None = None
+    kafka: model.Server | None = None
+    zookeeper: model.Server | None = None
+    feed: Feed | None = None
+    alert: model.Alert | None = None
+    security: model.Security | None = None
+    metrics: model.Metrics | None = None
+    monitors: dict[str, model.Monitor | None] = field(default_factory=dict)
+    hosts: dict[str, model.Host | None] = field(default_factory=dict)
+    witnesses: dict[str, model.Witness | None] = field(default_factory=dict)
+    databases: dict[str, model.Database | None] = field(default_factory=dict)
+    topics: dict[str, model.Topic | None] = field(default_factory=dict)
+    sinks: dict[str, model.Sink | None] = field(default_factory=dict)
+    consumers: dict[str, model.Consumer | None] = field(default_factory=dict)
+    applications: dict[str, model.Application | None] = field(default_factory=dict)
+    risks: list[tuple[int, AcceptRisk]] = field(default_factory=list)
+
+    def problem(self, path: str, message: str) -> None:
+        """Note that something is wrong at `path`."""
+        self.problems.append(Problem(path, message))
+
+    def fit(self, entry: type[E], raw: object, path: str, name: str | None = None) -> E | None:
+        """Convert `raw`, found at `path`, to an `entry`; or add problems and return None."""
+        own = {} if name is None else {"name": name}
+        return fit(entry, raw, path, self.problems, self.root, **own)
+
+    def entries(self, section: str) -> Mapping[str, Any]:
+        """What stands under `section`, as it was written."""
+        entries = self.raw.get(section)
+        return entries if isinstance(entries, Mapping) else {}
+
+    def overrides(self) -> Iterator[tuple[str, str, dict[str, str]]]:
+        """Kind, path and values of every `settings:`, whatever else is wrong with its entry."""
+        for kind, section in (
+            ("broker", "kafka"),
+            ("zookeeper", "zookeeper"),
+            ("producer", "feed"),
+        ):
+            yield kind, f"{section}.settings", values(self.entries(section))
+        for kind, section in (("topic", "topics"), ("consumer", "consumers")):
+            for name, entry in self.entries(section).items():
+                yield kind, f"{section}.{name}.settings", values(entry)
+
+    def refused(self, path: str) -> bool:
+        """Whether a problem is already recorded for exactly `path`."""
+        return any(problem.path == path for problem in self.problems)
+
+
+def draft(raw: Mapping[str, Any], root: Path) -> Draft:
+    """Convert every entry of `raw` to its class. An invalid entry becomes None and adds a problem.
+    Relative paths begin at `root`.
+    """
+    d = Draft(raw, root)
+    _sections(d)
+    d.name = _name(
+        d, raw.get("name"), "name", r"[a-z][a-z0-9-]{0,30}", "hyphens, no more than 31 of them"
+    )
+    d.lab = _name(d, raw.get("lab"), "lab", r"[a-z][a-z0-9]{0,11}", "no more than 12 of them")
+    d.ssh = _one(d, "ssh", model.Ssh)
+    d.promise = _one(d, "promise", model.Promise)
+    d.kafka = _one(d, "kafka", model.Server)
+    d.zookeeper = _one(d, "zookeeper", model.Server)
+    d.ports = d.fit(model.Ports, raw.get("ports") or {}, "ports")
+    d.feed = d.fit(Feed, raw.get("feed") or {}, "feed")
+    d.metrics = d.fit(model.Metrics, raw.get("metrics") or {}, "metrics")
+    if raw.get("alert") is not None:
+        d.alert = _one(d, "alert", model.Alert)
+    if raw.get("security") is not None:
+        d.security = _one(d, "security", model.Security)
+    if "firewall" in raw:
+        d.firewall = _one(d, "firewall", model.Firewall)
+    d.hosts = _each(d, "hosts", model.Host)
+    d.witnesses = _each(d, "witnesses", model.Witness)
+    d.databases = _each(d, "databases", model.Database)
+    d.monitors = _each(d, "monitors", model.Monitor)
+    d.topics = _each(d, "topics", model.Topic)
+    for name, entry in _entries(d, "sinks").items():
+        d.sinks[name] = _sink(d, entry, name)
+    for name, entry in _entries(d, "consumers").items():
+        own = isinstance(entry, Mapping) and not {"command", "files"}.isdisjoint(entry)
+        kind: type[model.Consumer] = model.Script if own else model.Collector
+        d.consumers[name] = d.fit(kind, entry, f"consumers.{name}", name)
+    d.applications = _each(d, "applications", model.Application)
+    _risks(d, raw.get("accept_risk"))
+    return d
+
+
+def _sections(d: Draft) -> None:
+    """Add a problem for each unknown key at the top of the file, and each that is missing."""
+    known = (*REQUIRED, *OPTIONAL)
+    for key in d.raw:
+        if key not in known:
+            d.problem(key, f"unknown key{no_such(key, known, 'known here:')}")
+    for key in REQUIRED:
+        if d.raw.get(key) in (None, {}, ""):
+            verb = "is empty" if key in d.raw else "is missing"
+            d.problem(key, f"{verb}; inventory/production.example.yml shows what belongs there")
+
+
+def _name(d: Draft, value: object, path: str, pattern: str, also: str) -> str | None:
+    if value is None:
+        return None
+    if not isinstance(value, str) or not re.fullmatch(pattern, value):
+        d.problem(
+            path,
+            f"must be lower-case letters, digits, {also}, and begin with a letter;"
+            f" is {shown(value)}",
+        )
+        return None
+    return value
+
+
+def _one(d: Draft, key: str, entry: type[E]) -> E | None:
+    if d.raw.get(key) in (None, {}) and key in REQUIRED:
+        return None  # _sections has said so
+    return d.fit(entry, d.raw.get(key), key)
+
+
+def _entries(d: Draft, section: str) -> Mapping[str, Any]:
+    written = d.raw.get(section)
+    if written is not None and not isinstance(written, Mapping):
+        d.problem(section, f"must be a mapping of names, is {shown(written)}")
+    return d.entries(section)
+
+
+def _each(d: Draft, section: str, entry: type[E]) -> dict[str, E | None]:
+    return {
+        name: d.fit(entry, raw, f"{section}.{name}", name)
+        for name, raw in _entries(d, section).items()
+    }
+
+
+def _sink(d: Draft, raw: Any, name: str) -> model.Sink | None:
+    kind = raw.get("kind") if isinstance(raw, Mapping) else None
+    path, kinds = f"sinks.{name}", " or ".join(model.SINKS)
+    if isinstance(kind, str) and kind in model.SINKS:
+        return d.fit(model.SINKS[kind], raw, path, name)
+    if isinstance(raw, Mapping):
+        what = f"is {shown(kind)}" if "kind" in raw else "is missing"
+        d.problem(f"{path}.kind", f"must be {kinds}, {what}")
+    else:
+        d.problem(path, f"must be a mapping with kind: {kinds}; is {shown(raw)}")
+    return None
+
+
+def _risks(d: Draft, raw: object) -> None:
+    if raw is None:
+        return
+    if not isinstance(raw, list):
+        d.problem("accept_risk", f"must be a list of {{setting, reason}}, is {shown(raw)}")
+        return
+    for index, entry in enumerate(raw):
+        risk = d.fit(AcceptRisk, entry, f"accept_risk[{index}]")
+        if risk is not None:
+            d.risks.append((index, risk))

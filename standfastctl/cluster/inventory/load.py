@@ -1,0 +1,67 @@
+"""Loads an inventory: the YAML file in, a checked Cluster out, or every problem at once."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TypeVar
+
+from standfastctl.cluster.inventory import check_machines, check_settings
+from standfastctl.cluster.inventory.draft import Draft, draft
+from standfastctl.cluster.inventory.strict_yaml import read
+from standfastctl.cluster.model import Alert, Cluster, Topic
+from standfastctl.cluster.problems import InventoryError
+from standfastctl.paths import PROJECT
+
+E = TypeVar("E")
+CANARY = "standfast.canary"
+
+
+def load(path: Path, root: Path = PROJECT) -> Cluster:
+    """The cluster that the inventory at `path` describes.
+
+    Paths in the inventory are relative to `root`, the repository. Raises InventoryError with every
+    problem found.
+    """
+    shown = path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
+    d = draft(read(path, shown), root)
+    check_machines.check(d)
+    risks = check_settings.check(d)
+    if d.problems:
+        raise InventoryError(dict.fromkeys(d.problems), shown)
+    return _cluster(d, path.resolve(), risks)
+
+
+def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
+    # A draft without problems has every entry; the assertions say so to the type checker.
+    assert d.name and d.ssh and d.promise and d.ports and d.kafka and d.zookeeper and d.feed
+    assert d.metrics
+    return Cluster(
+        path=path,
+        name=d.name,
+        lab=d.lab,
+        ssh=d.ssh,
+        promise=d.promise,
+        ports=d.ports,
+        hosts=_all(d.hosts),
+        witnesses=_all(d.witnesses),
+        databases=_all(d.databases),
+        kafka=d.kafka,
+        zookeeper=d.zookeeper,
+        topics=_all(d.topics),
+        canary=Topic(CANARY, partitions=len(d.hosts), replication=3),
+        sinks=_all(d.sinks),
+        feed=d.feed.settings,
+        consumers=_all(d.consumers),
+        applications=_all(d.applications),
+        alert=d.alert or Alert(),
+        firewall=d.firewall,
+        risks=risks,
+        security=d.security,
+        monitors=_all(d.monitors),
+        metrics=d.metrics,
+    )
+
+
+def _all(entries: Mapping[str, E | None]) -> dict[str, E]:
+    return {name: entry for name, entry in entries.items() if entry is not None}

@@ -1,0 +1,37 @@
+"""Build the shell commands for a machine's maintenance. Callers run them."""
+
+from __future__ import annotations
+
+from standfastctl.cluster.roll.commands import sh
+
+LOCKED = 600  # seconds that an unattended upgrade may take
+# Without the option apt only warns of a mirror that it cannot reach, and keeps the old lists.
+UPDATE = "apt-get update --error-on=any"
+# First configure what an interrupted run left half done. Locally changed files are kept.
+UPGRADE = (
+    "dpkg --configure -a && DEBIAN_FRONTEND=noninteractive apt-get --yes --with-new-pkgs "
+    "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold upgrade"
+)
+REBOOT = "systemctl reboot"
+
+
+def unlocked(command: str, seconds: int = LOCKED) -> str:
+    """Wrap an apt command so that it retries while another program holds apt's locks, and fails
+    with a sentence after `seconds`. apt itself waits only for dpkg's lock.
+    """
+    sentence = f"another program has been installing packages for {seconds} s: wait for it"
+    return f"""
+        export LC_ALL=C; end=$(($(date +%s) + {seconds}))
+        until said=$({{ {command}; }} 2>&1); do
+            case $said in *"Could not get lock"*) ;; *) echo "$said" >&2; exit 1;; esac
+            [ $(date +%s) -lt $end ] || {{ echo "standfast: {sentence}: $said" >&2; exit 1; }}
+            sleep 1
+        done"""
+
+
+def apart(command: str) -> str:
+    """Wrap a command so that systemd runs it: it finishes even if the SSH session is lost.
+    needrestart is suspended meanwhile, so that it restarts no service.
+    """
+    run = "systemd-run --quiet --collect --wait --pipe --setenv=NEEDRESTART_SUSPEND=1"
+    return f"{run} {sh(command)}"

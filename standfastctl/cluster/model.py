@@ -1,0 +1,534 @@
+"""The model of a cluster: the checked inventory, which all other code works with.
+
+Over 300 lines: it is the one list of all that an inventory may say.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import IntEnum
+from pathlib import Path
+from typing import Annotated, ClassVar, Literal, TypeVar, get_args
+
+from pydantic import Field
+
+from standfastctl.cluster import fields
+
+# The services that every cluster has, each with its unit, in the order in which a roll takes them.
+UNITS = {
+    "zookeeper": "zookeeper.service",
+    "kafka": "kafka.service",
+    "probe": "standfast-probe.service",
+    "alert": "standfast-alert.service",
+    "guardian": "standfast-guardian.service",
+    "metrics": "standfast-metrics.service",
+}
+WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
+AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
+
+# Each field's type below says what an inventory may have there (cluster/fields.py).
+
+
+@dataclass(frozen=True)
+class Ssh:
+    """How the controller reaches the machines. Paths are absolute; None means SSH's own default."""
+
+    user: fields.User
+    port: fields.AnyPort | None = None
+    config: fields.File | None = None
+    known_hosts: fields.File | None = None
+
+
+@dataclass(frozen=True)
+class Promise:
+    """How long records are kept and how much comes in; `bytes_per_day` and `disk` in bytes."""
+
+    retention_days: Annotated[fields.Days, Field(ge=1)]
+    outage_days: Annotated[fields.Days, Field(ge=0)]
+    bytes_per_day: Annotated[fields.Size, Field(description="a size such as 20GB")]
+    disk: Annotated[
+        fields.Size,
+        Field(description="the size of the file system under /var/lib/kafka, such as 2TB"),
+    ]
+
+
+@dataclass(frozen=True)
+class Ports:
+    """TCP ports, the same on every machine. The brokers listen at `kafka_passwords` only if an
+    application has a password. The JMX agents listen on loopback only.
+    """
+
+    kafka: fields.Port = 9092
+    zookeeper: fields.Port = 2181
+    zookeeper_peer: fields.Port = 2888
+    zookeeper_election: fields.Port = 3888
+    kafka_passwords: fields.Port = 9094
+    metrics: fields.Port = 9140
+    kafka_agent: fields.Port = 9141
+    zookeeper_agent: fields.Port = 9142
+
+
+@dataclass(frozen=True)
+class Firewall:
+    """Who may reach the machines: networks or addresses. `ssh_ports` is where sshd listens, () for
+    Ssh.port; `also` maps a port of the site's own ("9100", "161/udp") to who may reach it.
+    `monitoring` may read the metrics, and what a monitor shows.
+    """
+
+    controllers: fields.Networks
+    clients: fields.Networks = ()
+    ssh_ports: fields.AnyPorts = ()
+    also: fields.Doors = field(default_factory=dict)
+    monitoring: fields.Networks = ()
+
+
+@dataclass(frozen=True)
+class Host:
+    """A machine with a broker, and with a ZooKeeper voter if `zookeeper_id` is not 0. `disk` is in
+    bytes (None: the promise's). `fence` is the command that switches it off, or (). `rack` names
+    the machines that fail together, or is "".
+    """
+
+    name: str
+    address: fields.Address
+    broker_id: fields.BrokerId
+    zookeeper_id: fields.VoterId = 0
+    rack: fields.Rack = ""
+    disk: fields.Size | None = None
+    fence: fields.Fence = ()
+
+
+@dataclass(frozen=True)
+class Witness:
+    """A machine with a ZooKeeper voter and nothing else; `fence` as a host's."""
+
+    name: str
+    address: fields.Address
+    zookeeper_id: fields.VoterId
+    disk: fields.Size | None = None
+    fence: fields.Fence = ()
+
+
+@dataclass(frozen=True)
+class Database:
+    """A machine of the lab that PostgreSQL is installed on."""
+
+    name: str
+    address: fields.Address
+    disk: fields.Size | None = None
+
+
+@dataclass(frozen=True)
+class Monitor:
+    """A machine with Prometheus, Alertmanager and the page. It keeps metrics for so many `days`.
+    `alertmanager` is a configuration of the site's own, in place of Standfast's.
+    """
+
+    name: str
+    address: fields.Address
+    days: Annotated[int, Field(ge=1, le=3650, description="a number of days such as 30")] = 30
+    alertmanager: fields.File | None = None
+    ports: ClassVar[Mapping[str, int]] = {"prometheus": 9090, "alertmanager": 9093, "page": 9180}
+
+
+@dataclass(frozen=True)
+class Metrics:
+    """`jmx` says whether brokers and voters run Prometheus' agent. `runbook` is the URL of
+    docs/runbook.md, or "" for the first monitor's copy.
+    """
+
+    jmx: bool = True
+    runbook: fields.Url = ""
+
+
+@dataclass(frozen=True)
+class Server:
+    """Kafka or ZooKeeper: the JVM's heap ("384M"), the archive, its SHA-256 or SHA-512 ("" if `make
+    dist` built it), and the settings that the inventory overrides.
+    """
+
+    heap: fields.Heap
+    archive: Annotated[
+        fields.File, Field(description="the path of an archive, such as build/dist/kafka-3.9.2.tar")
+    ]
+    checksum: fields.Checksum = ""
+    settings: fields.Settings = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Topic:
+    """A topic; `settings` are the inventory's overrides alone."""
+
+    name: str
+    partitions: Annotated[
+        int, Field(ge=1, le=10000, description="a number of partitions such as 6")
+    ]
+    replication: Annotated[int, Field(ge=1)] = 3
+    settings: fields.Settings = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class SqliteSink:
+    """A file on each host, with the part that its consumer read: the lab's embedded default."""
+
+    name: str
+    kind: Literal["sqlite"] = "sqlite"
+    on_each_host: ClassVar[bool] = True
+
+    def logins(self) -> list[tuple[str, ...]]:
+        """Return no logins: the sink is a file."""
+        return []
+
+
+@dataclass(frozen=True)
+class PostgresqlSink:
+    """An external PostgreSQL. Its password is in a file on the controller. `decrypt` is the command
+    that prints the file's content, or () if the file is not encrypted. `sslmode` is libpq's: by
+    default verify-full with an `authority` (a file of PEM certificates), and prefer without.
+    """
+
+    name: str
+    host: fields.Servers
+    database: Annotated[fields.Text, Field(description="the database's name")]
+    user: Annotated[fields.Text, Field(description="the user to log in as")]
+    password_file: Annotated[fields.File, Field(description="the path of a file with the password")]
+    port: fields.AnyPort = 5432
+    kind: Literal["postgresql"] = "postgresql"
+    decrypt: fields.Words = ()
+    sslmode: Literal["disable", "prefer", "require", "verify-ca", "verify-full"] | None = None
+    authority: fields.File | None = None
+    on_each_host: ClassVar[bool] = False
+
+    def trusted(self) -> str:
+        """Return the certificates in `authority`, without a key that lies there. Raises OSError."""
+        assert self.authority
+        place = f"sinks.{self.name}.authority: {self.authority}"
+        remedy = "put the PEM certificate of the database's authority into it"
+        try:
+            text = fields.read(self.authority, 2**20)
+        except (OSError, UnicodeDecodeError) as error:
+            raise OSError(f"{place} cannot be read ({error}); {remedy}") from None
+        found = re.findall(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", text)
+        if not found:
+            raise OSError(f"{place} holds no certificate; {remedy}")
+        return "".join(f"{one}\n" for one in found).replace("\r", "")
+
+    def logins(self) -> list[tuple[str, ...]]:
+        """Host, port, database, user and password of each server. Raises OSError as password()."""
+        login = (str(self.port), self.database, self.user, self.password())
+        return [(host, *login) for host in self.host.split(",")]
+
+    def password(self) -> str:
+        """Return the password. Raises OSError if its file is missing, or does not hold exactly one
+        line.
+        """
+        place = f"sinks.{self.name}.password_file"
+        return fields.password(self.password_file, place, self.user, self.decrypt)
+
+
+@dataclass(frozen=True)
+class Collector:
+    """A consumer of Standfast's own, that writes topics into a sink."""
+
+    name: str
+    topics: fields.Topics
+    sink: Annotated[str, Field(description="the name of one of `sinks`")]
+    dead_letter: Annotated[
+        str, Field(description="the topic for records that the sink cannot take")
+    ]
+    settings: fields.Settings = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Script:
+    """A consumer that users bring: it reads `topics`, and may write to those in `writes`. `files`
+    and `requirements` are relative to the repository.
+    """
+
+    name: str
+    command: fields.Words
+    topics: fields.Topics
+    writes: fields.Topics = ()
+    files: Annotated[tuple[fields.Relative, ...], Field(strict=False)] = ()
+    requirements: fields.Relative | None = None
+    watchdog: bool = False
+    settings: fields.Settings = field(default_factory=dict)
+    quota: fields.Quota = field(default_factory=fields.Quota)
+
+
+@dataclass(frozen=True)
+class Application:
+    """A program of the user's own, outside the cluster. It `reads` its topics as `group`, by
+    default its own name. `transactional` is the prefix of its transactional ids, or "". `quota`
+    overrides its limits on each broker (cluster/security/quotas.py). With a `password_file` it
+    authenticates by password instead of by certificate; `decrypt` works as for a sink.
+    """
+
+    name: str
+    writes: fields.Topics = ()
+    reads: fields.Topics = ()
+    group: fields.KafkaName = ""
+    transactional: fields.KafkaName = ""
+    quota: fields.Quota = field(default_factory=fields.Quota)
+    password_file: fields.File | None = None
+    decrypt: fields.Words = ()
+
+
+@dataclass(frozen=True)
+class Alert:
+    """Who is told of an alarm: a program (with arguments) on each machine, or a webhook. If neither
+    is set, nobody is told. `proxy` is an HTTP proxy for either.
+    """
+
+    command: fields.Words = ()
+    webhook: fields.Url = ""
+    proxy: fields.Url = ""
+
+
+@dataclass(frozen=True)
+class Security:
+    """TLS on every connection, with certificates as identities. `authority` is the controller's
+    folder of the signing authorities. `passphrase` is the command that prints their keys'
+    passphrase, or () if that is in a file beside them. `revoked` lists the certificate names of
+    applications that are denied everything. `sign` is the command that signs for an authority whose
+    key is not in the folder. With `native_crypto` the servers encrypt with a native library instead
+    of Java's own code.
+    """
+
+    authority: Annotated[
+        fields.File, Field(description="a folder such as inventory/secrets/authority")
+    ]
+    passphrase: fields.Words = ()
+    revoked: fields.Words = ()
+    sign: fields.Words = ()
+    native_crypto: bool = True
+
+
+class Stage(IntEnum):
+    """How far a cluster is between plaintext and TLS. The machines of two neighbouring stages
+    understand each other. cluster/secure/ says what each stage changes.
+    """
+
+    PLAINTEXT = 0
+    IDENTITIES = 1
+    VOTERS_ACCEPT = 2
+    BROKERS_ACCEPT = 3
+    OWN_CLIENTS = 4
+    VOTERS_CLOSED = 5
+    APPLICATIONS = 6
+    BROKERS_CLOSED = 7
+    SECURE = 8
+
+
+@dataclass(frozen=True)
+class Securing:
+    """Where `fab secure` has brought a cluster. `plain` and `tls` are Kafka's two ports. `back`
+    says that the cluster came to this stage from the one above it.
+    """
+
+    stage: Stage
+    plain: int
+    tls: int
+    back: bool = False
+
+
+Node = Host | Witness
+Voter = Node  # one with a ZooKeeper id
+Machine = Node | Database | Monitor
+Sink = SqliteSink | PostgresqlSink
+SINKS: dict[str, type[Sink]] = {sink.kind: sink for sink in get_args(Sink)}
+Consumer = Collector | Script
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """Everything that an inventory says. `path` is absolute; `risks` maps a path in the inventory
+    (`kafka.settings.log.flush.interval.messages`) to the reason why its risk was accepted.
+
+    Three fields do not come from the inventory. `without` names the machines that an operator calls
+    down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
+    of voters that `fab move-voter` is about to stop: the others' firewalls still let them in.
+    `securing` is the stage of `fab secure`: `ports.kafka` is then the port of our own clients.
+    """
+
+    path: Path
+    name: str
+    lab: str | None
+    ssh: Ssh
+    promise: Promise
+    ports: Ports
+    hosts: dict[str, Host]
+    witnesses: dict[str, Witness]
+    databases: dict[str, Database]
+    kafka: Server
+    zookeeper: Server
+    topics: dict[str, Topic]
+    canary: Topic
+    sinks: dict[str, Sink]
+    feed: Mapping[str, str]
+    consumers: dict[str, Consumer]
+    alert: Alert
+    risks: dict[str, str]
+    applications: Mapping[str, Application] = field(default_factory=dict)
+    firewall: Firewall | None = None
+    without: frozenset[str] = frozenset()
+    security: Security | None = None
+    leaving: tuple[str, ...] = ()
+    securing: Securing | None = None
+    monitors: Mapping[str, Monitor] = field(default_factory=dict)
+    metrics: Metrics = field(default_factory=Metrics)
+
+    @property
+    def stage(self) -> Stage:
+        """The cluster's stage between plaintext and TLS."""
+        if self.securing:
+            return self.securing.stage
+        return Stage.SECURE if self.security else Stage.PLAINTEXT
+
+    @property
+    def tls(self) -> bool:
+        """Whether Standfast's own clients speak TLS."""
+        return self.stage >= Stage.OWN_CLIENTS
+
+    @property
+    def is_lab(self) -> bool:
+        """True where the hosts live in this machine's lab, and may be harmed."""
+        return self.lab is not None
+
+    @property
+    def nodes(self) -> dict[str, Node]:
+        """Hosts and witnesses, in the inventory's order: the machines that run the services."""
+        return {**self.hosts, **self.witnesses}
+
+    def there(self, machines: Mapping[str, T]) -> dict[str, T]:
+        """Return `machines` without those that are down for days."""
+        return {name: of for name, of in machines.items() if name not in self.without}
+
+    @property
+    def present(self) -> dict[str, Node]:
+        """The nodes that are not down for days."""
+        return self.there(self.nodes)
+
+    @property
+    def dead_brokers(self) -> frozenset[int]:
+        """The ids of the brokers that are down for days."""
+        return frozenset(h.broker_id for name, h in self.hosts.items() if name in self.without)
+
+    @property
+    def voters(self) -> dict[str, Voter]:
+        """The nodes with a ZooKeeper voter, in the order of their ids."""
+        voters = [node for node in self.nodes.values() if node.zookeeper_id]
+        return {voter.name: voter for voter in sorted(voters, key=lambda v: v.zookeeper_id)}
+
+    @property
+    def machines(self) -> dict[str, Machine]:
+        """Hosts, witnesses, monitors and databases. A lab's database may be a monitor as well."""
+        return {**self.managed, **self.databases}
+
+    @property
+    def managed(self) -> dict[str, Node | Monitor]:
+        """Nodes and monitors: the machines that have sets, identities and a firewall."""
+        return {**self.nodes, **self.monitors}
+
+    @property
+    def all_topics(self) -> dict[str, Topic]:
+        """The inventory's topics and the canary's, by name."""
+        return {**self.topics, self.canary.name: self.canary}
+
+    @property
+    def collectors(self) -> dict[str, Collector]:
+        """The consumers that are Standfast's own, by name."""
+        return {name: c for name, c in self.consumers.items() if isinstance(c, Collector)}
+
+    def in_parts(self, collector: str) -> bool:
+        """Whether each host keeps a part of that collector's sink."""
+        return self.sinks[self.collectors[collector].sink].on_each_host
+
+    def disk_of(self, host: Host) -> int:
+        """The bytes that the inventory declares for a host's disk."""
+        return host.disk or self.promise.disk
+
+    @property
+    def services(self) -> list[str]:
+        """Every service by name, in the order in which a roll takes them."""
+        return [*UNITS, *self.consumers]
+
+    def units(self, machine: str) -> dict[str, str]:
+        """Return a node's units by service, in a roll's order; {} for other machines."""
+        if machine in self.witnesses:
+            return {name: UNITS[name] for name in WITNESSED}
+        if machine not in self.hosts:
+            return {}
+        servers = {n: u for n, u in UNITS.items() if n != "zookeeper" or machine in self.voters}
+        return {**servers, **{name: f"consumer-{name}.service" for name in self.consumers}}
+
+    def agents(self, machine: str) -> dict[str, int]:
+        """The port of each JMX agent of a machine, by its server."""
+        ports = {"kafka": self.ports.kafka_agent, "zookeeper": self.ports.zookeeper_agent}
+        return {of: n for of, n in ports.items() if self.metrics.jmx and of in self.units(machine)}
+
+    def native_crypto(self, machine: str) -> list[str]:
+        """The servers of a machine that speak TLS, and do so with the native crypto provider."""
+        since = {"kafka": Stage.BROKERS_ACCEPT, "zookeeper": Stage.VOTERS_ACCEPT}
+        if not (self.security and self.security.native_crypto):
+            return []
+        return [of for of in since if of in self.units(machine) and self.stage >= since[of]]
+
+    @property
+    def password_files(self) -> dict[str, Path]:
+        """The password file of each application that has one, by the application's name."""
+        every = self.applications.items()
+        return {name: own.password_file for name, own in every if own.password_file}
+
+    @property
+    def secrets(self) -> dict[Path, bool]:
+        """The files on the controller that hold a password, and whether each is encrypted."""
+        every = [vars(own) for own in (*self.sinks.values(), *self.applications.values())]
+        return {of["password_file"]: bool(of["decrypt"]) for of in every if of.get("password_file")}
+
+    @property
+    def listeners(self) -> dict[str, int]:
+        """The brokers' ports, by Kafka's name for the protocol that is spoken there."""
+        found, move = {}, self.securing
+        if self.stage < Stage.BROKERS_CLOSED:
+            found["PLAINTEXT"] = move.plain if move else self.ports.kafka
+        if self.stage >= Stage.BROKERS_ACCEPT:
+            found["SSL"] = move.tls if move else self.ports.kafka
+            found |= {"SASL_SSL": self.ports.kafka_passwords} if self.password_files else {}
+        return found
+
+    @property
+    def kafka_ports(self) -> tuple[int, ...]:
+        """Where the brokers listen."""
+        return tuple(self.listeners.values())
+
+    @property
+    def voter_ports(self) -> tuple[int, ...]:
+        """Where the voters listen: for clients, for followers, for elections."""
+        return (self.ports.zookeeper, self.ports.zookeeper_peer, self.ports.zookeeper_election)
+
+    def passwords(self) -> dict[str, str]:
+        """The passwords themselves. Raises OSError, with a sentence, where one cannot be read."""
+        return {
+            name: fields.password(file, f"applications.{name}.password_file", name, own.decrypt)
+            for name, own in self.applications.items()
+            if (file := own.password_file)
+        }
+
+    @property
+    def brokers(self) -> dict[str, str]:
+        """Every broker as `address:port`, by its host's name."""
+        return {name: f"{host.address}:{self.ports.kafka}" for name, host in self.hosts.items()}
+
+    @property
+    def bootstrap(self) -> str:
+        """Every broker as `address:port`, joined by commas."""
+        return ",".join(self.brokers.values())
+
+    @property
+    def zookeeper_connect(self) -> str:
+        """Every voter as `address:port`, joined by commas, in the order of their ids."""
+        return ",".join(f"{v.address}:{self.ports.zookeeper}" for v in self.voters.values())

@@ -1,0 +1,40 @@
+"""Why nothing is deployed, planned or rolled during a last stand."""
+
+from __future__ import annotations
+
+import time
+
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.cluster.recovery.under_way import inside, last_stand, narrowed, survivor
+from standfastctl.cluster.words import listed
+
+LAST_STAND, ENSEMBLE = "last stand", "ensemble"
+STANDS = (LAST_STAND, ENSEMBLE)  # the `what` of these refusals
+WHY = (
+    "one disk holds the only copy of what is written now, and the topics' min.insync.replicas and "
+    "flush.messages are the guardian's until every partition has its copies in sync"
+)
+INSTEAD = "bring the other hosts back first, or replace them: fab status says how"
+NARROWED = (
+    "ZooKeeper's ensemble is narrowed, and a voter that starts with the inventory's could make a "
+    "second one"
+)
+REJOIN = "bring the others back first, by fab rejoin or fab replace: fab status says which"
+
+
+def refusals(cluster: Cluster, seen: Snapshot) -> list[Refusal]:
+    """Return the refusals that a last stand or a narrowed ensemble causes; otherwise []."""
+    found = []
+    if stand := last_stand(seen):
+        now = f"{survivor(cluster, stand)} since {_clock(stand.since)}"
+        found.append(Refusal((), LAST_STAND, now, "over", WHY, INSTEAD))
+    if of := narrowed(seen.machines.values()):
+        now = f"{listed(inside(cluster, of))} since {_clock(of.since)}"
+        found.append(Refusal((), ENSEMBLE, now, "whole", NARROWED, REJOIN))
+    return found
+
+
+def _clock(at: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(at))

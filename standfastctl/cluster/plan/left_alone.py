@@ -1,0 +1,69 @@
+"""What exists although the inventory lacks it, and a deploy leaves alone. A plan names it."""
+
+from __future__ import annotations
+
+from dataclasses import astuple
+
+from standfastctl.cluster.health.servers import strangers
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.security.grants import DENIED, grants
+from standfastctl.cluster.security.quotas import quotas
+
+
+def notes(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return a sentence for each such broker, topic, consumer, ACL, quota and password."""
+    return [*_strangers(cluster, seen), *_left_over(cluster, seen), *_undeclared(cluster, seen)]
+
+
+def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return notes on the topics and consumers that exist, and that the inventory lacks."""
+    found = [
+        f"topic {name} is not in the inventory: it keeps its records and settings"
+        for name in sorted(seen.topics.topics.keys() - cluster.all_topics.keys())
+        if not name.startswith("__")
+    ]
+    return found + [
+        f"{host}: {unit} is not in the inventory, and stays; to end it: systemctl stop {unit}, "
+        f"then systemctl disable {unit}"
+        for host, machine in seen.machines.items()
+        for unit in machine.consumer_units
+        if unit not in cluster.units(host).values()
+    ]
+
+
+def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:
+    return [
+        f"broker {number} ({at}) is registered, and the inventory has no such host: it is left "
+        "alone, and keeps its replicas; name it, or move them (kafka-reassign-partitions.sh) and "
+        "stop it"
+        for number, at in strangers(cluster, seen.registry).items()
+    ]
+
+
+def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return notes on the ACLs, quotas and passwords that no inventory entry asks for. Revoked
+    names are skipped: they are denied everything anyway.
+    """
+    wanted = grants(cluster)
+    allowed = {astuple(grant) for grant in wanted}
+    denied = {grant.principal for grant in wanted if grant.operation == DENIED}
+    limited = {(quota.principal, quota.what) for quota in quotas(cluster)}
+    found = [
+        (f"{who} may {operation} the {kind} {name}", "kafka-acls.sh --remove")
+        for who, kind, name, operation in sorted(seen.topics.grants - allowed)
+        if who not in denied
+    ]
+    found += [
+        (f"{who} has a quota, {what} {most}", "kafka-configs.sh --delete-config")
+        for (who, what), most in sorted(seen.topics.quotas.items())
+        if (who, what) not in limited and who not in denied
+    ]
+    found += [
+        (f"{who} has a password", "kafka-configs.sh --delete-config")
+        for who in sorted(seen.topics.passwords - cluster.password_files.keys())
+    ]
+    return [
+        f"{what}, and no entry says so: it is left alone; {tool} takes it away"
+        for what, tool in found
+    ]

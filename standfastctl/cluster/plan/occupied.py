@@ -1,0 +1,89 @@
+"""Find foreign things on a machine that a deploy would take over, or trip on.
+
+Pure. A service is Standfast's only if it has had a set on that machine.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+
+from standfastctl.cluster.files.entrances import LOOPBACK
+from standfastctl.cluster.files.layout import DATA, KAFKA, SETS
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.observed.look_at import LOST, PLACES
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.cluster.releases import RELEASES
+
+OTHERS = "stop and remove it there, or name another machine"
+
+
+def refusals(
+    cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Mapping[str, MachineSeen]
+) -> list[Refusal]:
+    """Return the refusals of a first deploy onto these machines."""
+    found = _other_clusters(seen)
+    for name, machine in seen.items():
+        new = [s for s in sets[name] if machine.set_of(s.service).current is None]
+        found += [
+            Refusal((name,), f"{name}: {what}", old, wanted, why, instead)
+            for what, old, wanted, why, instead in _of_machine(cluster, name, new, machine)
+        ]
+    return found
+
+
+def _of_machine(
+    cluster: Cluster, name: str, new: Sequence[FileSet], machine: MachineSeen
+) -> Iterator[tuple[str, str, str, str, str]]:
+    """Yield (what, old, new, why, instead) for each obstacle to a machine's `new` services."""
+    release = RELEASES.get(machine.release)
+    if release and machine.python != release.python:
+        why = "what the hosts run is built for their release's own Python"
+        instead = f"let /usr/bin/python3 be that of {machine.release} again"
+        yield "python3", machine.python, release.python, why, instead
+    ports = {"zookeeper": (cluster.ports.zookeeper,), "kafka": cluster.kafka_ports}
+    ports["metrics"] = (cluster.ports.metrics,)
+    for server, port in cluster.agents(name).items():
+        own = machine.processes.get(UNITS[server])
+        for x in machine.listeners:
+            if x.port == port and x.address in (LOOPBACK, "*") and not (own and own.pid == x.pid):
+                why = "another program listens there, and a JVM whose agent cannot does not start"
+                instead = f"name another port as ports.{server}_agent"
+                yield f"{x.address}:{port}", x.program, f"{server}'s agent", why, instead
+    listeners = [x for x in machine.listeners if x.address in (cluster.nodes[name].address, "*")]
+    for s in new:
+        unit = s.unit or ""
+        link = machine.links.get(s.links.get(unit, "")) or ""
+        there = machine.units.get(unit, {}).get("LoadState", "not-found") != "not-found"
+        held = [x for x in listeners if x.port in ports.get(s.service, ())]
+        if there and not link.startswith(SETS):
+            why = "a unit of that name is there, and would be replaced"
+            yield unit, "somebody else's", "Standfast's", why, OTHERS
+        elif held:
+            what = f"{held[0].address}:{held[0].port}"
+            yield what, held[0].program or "in use", unit, "another program listens there", OTHERS
+        for place in PLACES.get(s.service, ()):
+            if to := machine.links.get(place):
+                why = "the probe writes below /var/lib alone, and would take the disk for dead"
+                instead = f"mount the disk there, or bind {to} (mount --bind)"
+                yield place, f"a link to {to}", "a directory", why, instead
+        if s.service == "kafka" and LOST in machine.folders:
+            why = "Kafka does not start beside a lost+found"
+            yield DATA, "a disk's top", "a directory on it", why, f"mount the disk at {KAFKA}"
+
+
+def _other_clusters(seen: Mapping[str, MachineSeen]) -> list[Refusal]:
+    """Refuse the hosts whose data belong to another cluster than the others' data."""
+    ids = {n: i for n, m in seen.items() if (i := m.meta_properties.get("cluster.id"))}
+    # A cluster id counts more on a host that has served than on one that merely has the disk.
+    served = [ids[name] for name in ids if seen[name].set_of("kafka").good]
+    common = Counter([*served, *served, *served, *ids.values()]).most_common(1)
+    why = "its data are another cluster's, and no broker of this one starts on them"
+    instead = f"move {DATA} away there: it gets its copies from the others"
+    return [
+        Refusal((name,), f"{name}: cluster.id", identity, common[0][0], why, instead)
+        for name, identity in ids.items()
+        if identity != common[0][0]
+    ]

@@ -1,0 +1,258 @@
+"""What a deploy would do, and a roll after it: the inventory against what was seen."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from difflib import unified_diff
+from typing import Any
+
+from standfastctl.cluster.files.changes import SECRET
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.look_at import WALL
+from standfastctl.cluster.observed.seen import BARE, Snapshot, texts
+from standfastctl.cluster.plan import consent, last_stand, left_alone, occupied, upgrade
+from standfastctl.cluster.plan.deployed import LIST, Topics, removed
+from standfastctl.cluster.plan.fold import Told, folded
+from standfastctl.cluster.plan.refused import Refusal, refusals
+from standfastctl.cluster.plan.steps import Change, Step, sentence, steps
+from standfastctl.cluster.renewal.certificates import authorities, due
+from standfastctl.cluster.renewal.folder import exists
+from standfastctl.cluster.renewal.membership import mismatches, revoking_nobody
+from standfastctl.cluster.roll.due import not_staged
+from standfastctl.cluster.roll.without import held_back
+from standfastctl.cluster.security.identities import of_machine
+from standfastctl.cluster.settings import values as settings
+from standfastctl.cluster.settings.protocol import PROTOCOL
+from standfastctl.cluster.words import listed
+
+Sets = Mapping[str, Sequence[FileSet]]
+LISTED = "the list of topics and rights; what changes in Kafka is under Topics"
+CONTEXT = 4  # lines around a change: a setting's reason stands above it
+
+
+@dataclass(frozen=True)
+class FileDiff(Told):
+    """How a deploy changes a file: the lines of a unified diff."""
+
+    service: str
+    file: str
+    lines: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Mend(Told):
+    """What a deploy puts right beside the files: "kafka.service: does not run, and is started"."""
+
+    what: str
+
+
+@dataclass(frozen=True)
+class Plan:
+    """A whole plan. `install` lists the machines never deployed to. `topics` has the changes that a
+    deploy makes at once, and `steps` those of the roll. `notes` are sentences on what is left
+    alone. `unasked` says what could not be asked, and why; if it is not empty the plan is void.
+    """
+
+    install: tuple[str, ...] = ()
+    files: tuple[FileDiff, ...] = ()
+    mends: tuple[Mend, ...] = ()
+    topics: tuple[Change, ...] = ()
+    steps: tuple[Step, ...] = ()
+    refused: tuple[Refusal, ...] = ()
+    notes: tuple[str, ...] = ()
+    unasked: Mapping[str, str] = field(default_factory=dict)
+    allow: tuple[str, ...] = ()  # the names that ALLOW must have for this deploy
+
+    @property
+    def deploys(self) -> bool:
+        """Whether a deploy has anything to do."""
+        return bool(self.install or self.files or self.mends or self.topics)
+
+    @property
+    def code(self) -> int:
+        """The exit code: 0 nothing to do, 2 something, 1 refused or not all could be asked."""
+        if self.refused or self.unasked:
+            return 1
+        return 2 if self.deploys or self.steps else 0
+
+
+def plan(
+    cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics, allowed: Collection[str] = ()
+) -> Plan:
+    """Make the plan. `topics` is how the cluster's topics differ from the inventory's."""
+    staged = {n: any(s.staged for s in m.sets.values()) for n, m in seen.machines.items()}
+    bare = [n for n in sets if not staged.get(n, seen.unasked.get(n) != BARE)]
+    unset = [
+        {"topic": name, "kind": "unset", "what": what, "found": of.own[what], "expected": ""}
+        for name, what in removed(cluster, seen.machines)
+        if (of := seen.topics.topics.get(name)) and what in of.own
+    ]
+    topics = [*topics, *unset]
+    risky = consent.needed(cluster, sets, seen.machines, topics)
+    others = (*mismatches(cluster, seen.machines), *revoking_nobody(cluster, seen.machines))
+    refused = (
+        *(Refusal((), one.key, "the machines'", "this one", one.what, one.do) for one in others),
+        *last_stand.refusals(cluster, seen),
+        *occupied.refusals(cluster, sets, seen.machines),
+        *refusals(cluster, sets, seen.machines, topics),
+    ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
+    rolled = steps(cluster, sets, seen)
+    return Plan(
+        install=tuple(bare),
+        files=tuple(_files(sets, seen, bare)),
+        mends=tuple(_mends(cluster, sets, seen, bare)),
+        topics=(
+            *(
+                _topic(cluster, c)
+                for c in topics
+                if c["kind"] not in ("refused", "broker", "grant")
+            ),
+            *_grants(topics),
+        ),
+        allow=tuple(one.allow for one in risky),
+        steps=tuple(rolled),
+        refused=refused,
+        notes=(
+            *(
+                f"allowed by ALLOW={r.allow}: {r.what}: {r.why}"
+                for r in risky
+                if r.allow in allowed
+            ),
+            *left_alone.notes(cluster, seen),
+            *_upgrade(seen, rolled),
+            *_waiting(cluster, seen, rolled),
+        ),
+        # With refused addresses or ids the servers cannot answer, so their silence is no news.
+        unasked=_machines(seen) if refused else _machines(seen) | _servers(seen),
+    )
+
+
+def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
+    found = []
+    for (host, service), wanted in not_staged(sets, seen).items():
+        if host in bare:
+            continue
+        here = seen.machines[host].set_of(service)
+        there = here.files.get(here.staged or "", {})
+        old = texts(here, here.staged)
+        for name in sorted(old.keys() | wanted.files.keys()):
+            if name in wanted.secrets or (name in there and there[name].text is None):
+                # Only a secret's digest is known.
+                same = old.get(name) == wanted.digests.get(name)
+                lines = [] if same else [SECRET]
+            elif (service, name) == ("topics", LIST):  # its tables are too alike for a line diff
+                lines = [] if old.get(name) == wanted.files.get(name) else [LISTED]
+            else:
+                before, now = old.get(name, ""), wanted.files.get(name, "")
+                diff = unified_diff(before.splitlines(), now.splitlines(), n=CONTEXT, lineterm="")
+                lines = list(diff)[2:]  # without the two that name the files
+            if lines:
+                found.append(FileDiff((host,), service, name, tuple(lines)))
+    return folded(found)
+
+
+def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[Mend]:
+    found = _identities(cluster, seen, bare)
+    for host, machine in seen.machines.items():
+        if machine.firewall and not machine.firewall.holds and host not in bare:
+            found.append(Mend((host,), "the firewall: its rules are loaded"))
+        if machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
+            found.append(Mend((host,), "the firewall: is taken away, the inventory has none"))
+        for wanted in sets[host] if host not in bare else []:
+            here = machine.set_of(wanted.service)
+            for path, target in wanted.targets.items():
+                if machine.links.get(path) != target:
+                    found.append(Mend((host,), f"{path}: is linked to the set in use"))
+            if wanted.unit is None:
+                continue
+            if not machine.runs(wanted.unit):
+                if here.good is None:
+                    found.append(Mend((host,), f"{wanted.unit}: is started for the first time"))
+                elif here.current == wanted.fingerprint:
+                    found.append(Mend((host,), f"{wanted.unit}: does not run, and is started"))
+            if here.good is not None and not machine.is_enabled(wanted.unit):
+                found.append(Mend((host,), f"{wanted.unit}: is started at boot again"))
+    return folded(found)
+
+
+def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[Mend]:
+    if not cluster.security or not exists(cluster.security.authority):
+        return []
+    signs, now = authorities(cluster.security.authority), datetime.fromtimestamp(seen.at, UTC)
+    return [
+        Mend((host,), f"identity {identity.name}: {why}; it is made anew")
+        for host, machine in seen.machines.items()
+        if host not in bare
+        for identity, why in due(
+            of_machine(cluster, cluster.nodes[host]), machine.identities, signs, now
+        ).items()
+    ]
+
+
+def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
+    topic, what, old, new = (change[key] for key in ("topic", "what", "found", "expected"))
+    if change["kind"] == "create":
+        return Change(f"{topic}: to be created with {new}")
+    if change["kind"] == "unset":
+        why = "The inventory no longer sets it."
+        return Change(f"{topic}: {what}: {old} -> the brokers' default", why, setting=what, old=old)
+    if change["kind"] == "password":
+        return Change(f"{topic}: its password is set")
+    if change["kind"] == "quota":
+        return Change(f"{topic}: {what}: {old or 'no limit'} -> {new}", old=old, new=new)
+    if change["kind"] == "partitions":
+        return Change(f"{topic}: partitions: {old} -> {new}", change["why"])
+    rows = settings.topic_settings(cluster, cluster.all_topics[topic])
+    why = next((sentence(row.reason) for row in rows if row.name == what), "")
+    shown = f"{topic}: {what}: {old or 'not set on the topic'} -> {new}"
+    return Change(shown, why, setting=what, old=old, new=new)
+
+
+def _grants(topics: Topics) -> list[Change]:
+    """Return one row for each principal that gets ACLs."""
+    rights: dict[tuple[str, str], list[str]] = {}
+    for change in topics:
+        if change["kind"] == "grant":
+            operation, _, who = change["what"].partition(" for ")
+            verb = "grants" if change["expected"] == "allowed" else "denies"
+            rights.setdefault((verb, who), []).append(f"{operation} on {change['topic']}")
+    return [Change(f"{verb} {who}: {listed(of)}") for (verb, who), of in rights.items()]
+
+
+def _upgrade(seen: Snapshot, rolled: Sequence[Step]) -> list[str]:
+    """Return a note on an upgrade of Kafka whose protocol version is not raised yet."""
+    stands = upgrade.stands(seen.machines.values())
+    raises = any(change.setting == PROTOCOL for step in rolled for change in step.changes)
+    return [f"{stands}; the next roll closes it" if raises else stands] if stands else []
+
+
+def _waiting(cluster: Cluster, seen: Snapshot, of: Sequence[Step]) -> list[str]:
+    """Return notes on what waits for the machines that are down for days, there and elsewhere."""
+    if not cluster.without:
+        return []
+    pairs = [(host, step.service) for step in of if not step.down for host in step.hosts]
+    away = f"{listed(sorted(cluster.without))}: was not asked, as you say; what it misses is due"
+    again = "when it is back: fab plan says what"
+    return [f"{away} {again}", *held_back(cluster, seen.topics, pairs)]
+
+
+def _machines(seen: Snapshot) -> dict[str, str]:
+    """The machines that could not be asked, and why."""
+    return {name: why for name, why in seen.unasked.items() if why != BARE}
+
+
+def _servers(seen: Snapshot) -> dict[str, str]:
+    """Return the failed queries to servers that were ever healthy, each with its reason."""
+    found = {}
+    if (why := seen.topics.complaint or seen.topics.unset) and seen.served("kafka"):
+        found["topics"] = why
+    if seen.registry.complaint and seen.served("zookeeper"):
+        found["registered brokers"] = seen.registry.complaint
+    for host, there in seen.overrides.items():
+        machine = seen.machines.get(host)
+        if there.complaint and machine and machine.runs("kafka.service"):
+            found[f"the running settings of {host}"] = there.complaint
+    return found

@@ -1,0 +1,248 @@
+"""The changes that are refused once a cluster holds data, each with a reason and an alternative.
+
+Pure: it compares what is in use on the machines with what the inventory asks for. The fixed values
+and the sentences are data: cluster/settings/catalogue/fixed.yml.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from standfastctl.cluster.files.difference import SERVER, properties
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster, Host, Node, Witness
+from standfastctl.cluster.observed import in_use
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.plan.fold import Told, folded
+from standfastctl.cluster.secure import stages
+from standfastctl.cluster.settings.catalogue import fill, fixed, names
+from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
+from standfastctl.cluster.words import ranges
+
+ENSEMBLE = "zookeeper.properties"
+LISTENER = re.compile(r"\w+://(?P<address>[^:/]*):(?P<port>\d+)")
+BROKER_ID, ZOOKEEPER_ID = "hosts.NAME.broker_id", "hosts.NAME.zookeeper_id"
+# Where nothing is written, Kafka's default is in force: a change from or to it counts as well.
+DEFAULTED = ("offsets.topic.num.partitions", "transaction.state.log.num.partitions")
+
+
+@dataclass(frozen=True)
+class Refusal(Told):
+    """One change that is refused: `what` is the inventory's key or the setting, `old` is in use on
+    `hosts`. `allow` is the name by which ALLOW lets it through, or "" if nothing does.
+    """
+
+    what: str
+    old: str
+    new: str
+    why: str
+    instead: str
+    allow: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.what}: {self.old} -> {self.new}: {self.why}; {self.instead}"
+
+
+def refusals(
+    cluster: Cluster,
+    sets: Mapping[str, Sequence[FileSet]],
+    seen: Mapping[str, MachineSeen],
+    topics: Iterable[Mapping[str, Any]] = (),
+    moving: bool = False,
+    securing: bool = False,
+) -> list[Refusal]:
+    """The changes that a deploy of the rendered `sets` must not make on the machines `seen`.
+
+    `topics` are the topics' differences, as `standfast topics --check` prints them. `moving` says
+    that the deploy is a step of `fab move-voter`, `securing` that it is one of `fab secure`.
+    """
+    differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}
+    owners = {(key, old): name for name, of in differ.items() for key, (old, _) in of.items()}
+    found = [
+        _refusal(cluster.nodes[name], key, old, new, owners.get((key, new), ""))
+        for name, of in differ.items()
+        for key, (old, new) in of.items()
+    ]
+    voters = _of_voters(cluster, seen, most=1 if moving else 0)
+    found = folded(
+        [*found, *_of_protocol(cluster, sets, seen), *voters, *_of_stages(cluster, seen, securing)]
+    )
+    # With changed broker ids every partition would seem to be on the wrong brokers.
+    renumbered = any(BROKER_ID in of for of in differ.values())
+    return found if renumbered else [*found, *of_topics(topics)]
+
+
+# --- a machine ---
+
+
+def _differences(
+    cluster: Cluster, node: Node, sets: Sequence[FileSet], seen: MachineSeen
+) -> dict[str, tuple[str, str]]:
+    """Return (in use, asked for) of each fixed value that would change, by its fixed.yml name."""
+    rendered = {s.service: s.files for s in sets}
+    wanted = _values(rendered.get("kafka", {}), rendered.get("zookeeper", {}))
+    there = _values(in_use.files(seen, "kafka"), in_use.files(seen, "zookeeper"))
+    # The ids stored with the data count more than those in the configuration.
+    if node.zookeeper_id and seen.myid:
+        wanted[ZOOKEEPER_ID] = str(node.zookeeper_id)
+        there[ZOOKEEPER_ID] = seen.myid
+    if isinstance(node, Host):
+        wanted[BROKER_ID] = str(node.broker_id)
+        if number := seen.meta_properties.get("broker.id"):
+            there[BROKER_ID] = number
+    if cluster.securing or stages.reached(seen) != cluster.stage:  # TLS has a port of its own
+        wanted.pop("ports.kafka", None)
+    both = {key: (there[key], wanted[key]) for key in fixed() if key in there and key in wanted}
+    return {
+        key: (old, new)
+        for key, (old, new) in both.items()
+        if old != new and (key != PROTOCOL or is_older(new, old))
+    }
+
+
+def _refusal(node: Node, key: str, old: str, new: str, owner: str) -> Refusal:
+    """Build a refusal. `owner` is the machine that already has the `new` value, or ""."""
+    about, section = fixed()[key], "witnesses" if isinstance(node, Witness) else "hosts"
+    taken = f"{new} is {owner}'s number, and " if owner and key in (BROKER_ID, ZOOKEEPER_ID) else ""
+    what = key.replace("hosts.NAME", f"{section}.{node.name}")
+    return Refusal((node.name,), what, old, new, f"{taken}{about.why}", about.instead)
+
+
+def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str, str]:
+    """Return the fixed values in a broker's and a voter's files, by their names in fixed.yml."""
+    found: dict[str, str] = {}
+    broker, voter = properties(kafka.get(SERVER, "")), properties(zookeeper.get(ENSEMBLE, ""))
+    if runs := in_use.kafka(kafka):
+        found[PROTOCOL] = runs.protocol
+        found |= {n: broker[n] for n in ("log.dirs",) if n in broker}
+        found |= {n: broker.get(n, str(names("broker")[n]["default"])) for n in DEFAULTED}
+        found[BROKER_ID] = broker.get("broker.id", "")
+        if listener := LISTENER.match(broker.get("listeners", "")):
+            found["hosts.NAME.address"] = listener["address"]
+            found["ports.kafka"] = listener["port"]
+    if voter:
+        address = voter.get("clientPortAddress") or voter.get("secureClientPortAddress", "")
+        found |= {n: voter[n] for n in ("dataDir", "dataLogDir") if n in voter}
+        found["hosts.NAME.address"] = address
+        found["ports.zookeeper"] = voter.get("clientPort") or voter.get("secureClientPort", "")
+        for line in _members(voter).values():
+            host, _, ports = line.partition(":")
+            if host == address:
+                peer, _, election = ports.partition(":")
+                found["ports.zookeeper_peer"] = peer
+                found["ports.zookeeper_election"] = election
+    return found
+
+
+# --- TLS ---
+
+
+def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool) -> list[Refusal]:
+    """Refuse another stage between plaintext and TLS than the machines have. Only `fab secure` may
+    begin the next stage, because only it knows that the last one was rolled completely.
+    """
+    about, new = fixed()["security"], stages.named(cluster.stage)
+    there = {n: at for n, of in seen.items() if (at := stages.reached(of)) is not None}
+    if cluster.securing and not there:
+        why = "a move to TLS is noted, and nothing runs on these machines"
+        return [Refusal((), "security", "nothing", new, why, "fab secure --dry forgets it")]
+    most = 1 if securing or cluster.stage in there.values() else 0
+    return [
+        Refusal((name,), "security", stages.named(stage), new, about.why, about.instead)
+        for name, stage in there.items()
+        if abs(stage - cluster.stage) > most
+    ]
+
+
+# --- the brokers' protocol ---
+
+
+def _of_protocol(
+    cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Mapping[str, MachineSeen]
+) -> list[Refusal]:
+    """Refuse a protocol version that some broker's Kafka does not know yet. During the roll the
+    restarted brokers could not talk to those that still run the old Kafka.
+    """
+    asked = (in_use.kafka(s.files) for of in sets.values() for s in of if s.service == "kafka")
+    new = next((kafka.protocol for kafka in asked if kafka), "")
+    running = {n: in_use.kafka(in_use.files(machine, "kafka")) for n, machine in seen.items()}
+    older = {n: kafka for n, kafka in running.items() if kafka and is_older(kafka.protocol, new)}
+    if not older:
+        return []
+    speak = next(iter(older.values())).protocol
+    # A broker that is down comes back with its old Kafka.
+    behind = {n: "its Kafka was not asked: perhaps it" for n in cluster.hosts if n not in seen}
+    behind |= {
+        name: f"Kafka {kafka.version}".strip()
+        for name, kafka in older.items()
+        if not kafka.version or is_older(newest(kafka.version), new)
+    }
+    about = fixed()["the protocol of an upgrade"]
+    instead = fill(about.instead, {"old": speak})
+    return [
+        Refusal((name,), PROTOCOL, speak, new, fill(about.why, {"kafka": kafka}), instead)
+        for name, kafka in behind.items()
+    ]
+
+
+# --- the ensemble ---
+
+
+def _members(settings: Mapping[str, str]) -> dict[str, str]:
+    """The voters that a zookeeper.properties names: number to "address:peer:election"."""
+    prefix = "server."
+    return {n.removeprefix(prefix): v for n, v in settings.items() if n.startswith(prefix)}
+
+
+def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> list[Refusal]:
+    """Refuse to add or take away more voters than `most`.
+
+    cluster/voters/steps.py says why one at a time is safe. Two at a time are not: 1 2 are a
+    majority of 1 2 3, and 3 4 5 are one of 1 2 3 4 5. They share no voter, so each could elect a
+    leader of its own.
+    """
+    found = []
+    about = fixed()["voters"]
+    new = {str(v.zookeeper_id) for v in cluster.voters.values()}
+    for name, machine in seen.items():
+        old = set(_members(properties(in_use.files(machine, "zookeeper").get(ENSEMBLE, ""))))
+        if not old or len(old ^ new) <= most:
+            continue
+        was, now = (" ".join(sorted(numbers, key=int)) for numbers in (old, new))
+        found.append(Refusal((name,), "voters", was, now, about.why, about.instead))
+    return found
+
+
+# --- topics ---
+
+
+def of_topics(changes: Iterable[Mapping[str, Any]]) -> list[Refusal]:
+    """Return the refusals among the topics' differences (standfast.topics.plan.Change).
+
+    The same refusal for several partitions of a topic is merged into one.
+    """
+    partitions: dict[Refusal, list[int]] = {}
+    for change in changes:
+        if change["kind"] != "refused":
+            continue
+        key = "replication" if change["what"] == "replicas" else change["what"]
+        refusal = Refusal(
+            (),
+            f"topics.{change['topic']}.{key}",
+            change["found"],
+            change["expected"],
+            # In a deploy a host reports the change; an older version there sends only `sentence`.
+            change.get("why") or change["sentence"],
+            change.get("instead") or "put it back",
+        )
+        number = change.get("partition")
+        partitions.setdefault(refusal, []).extend([] if number is None else [number])
+    return [
+        replace(refusal, what=f"{refusal.what} (partition {ranges(numbers)})")
+        if numbers
+        else refusal
+        for refusal, numbers in partitions.items()
+    ]

@@ -1,0 +1,237 @@
+"""Check whether machines are fit for a deploy, whether they are bare or already in use.
+
+Pure: each check returns findings on what was seen of a machine, with remedies. The checks that also
+apply to a running cluster are in cluster.health.machines.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Literal
+
+from standfastctl.cluster.files.hosts_file import with_machines
+from standfastctl.cluster.files.layout import DATA, KAFKA, PROGRAMS, ZOOKEEPER
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health import machines as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import Cluster, Host, Machine, Witness
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.cluster.words import listed
+
+TMP = "/tmp"
+EXECUTABLE = (PROGRAMS, TMP)
+UMASK = 0o022
+
+
+@dataclass(frozen=True)
+class Survey:
+    """What only a preflight looks at on a machine (asking/survey.py).
+
+    `noexec` lists the folders of EXECUTABLE that are mounted noexec. `installing` is the program
+    that holds apt's or dpkg's lock; `interrupted` says that dpkg was interrupted. `namespaces` says
+    why none can be created. `greeting` is the first line that a login shell prints.
+    """
+
+    umask: int
+    noexec: tuple[str, ...]
+    installing: str
+    interrupted: bool
+    namespaces: str
+    owns_address: bool
+    greeting: str
+    hosts_file: str
+
+
+@dataclass(frozen=True)
+class Seen:
+    """A machine as a preflight sees it. `refusals` are the reasons to refuse a deploy there.
+    `running` says whether Standfast already runs on any of the machines.
+    """
+
+    machine: MachineSeen
+    survey: Survey
+    refusals: tuple[Refusal, ...] = ()
+    running: bool = False
+
+
+Judge = Callable[[Cluster, Machine, Seen], list[Finding]]
+
+
+# --- the machine ---
+
+
+def packages(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if dpkg was interrupted, so that apt cannot install anything."""
+    if seen.survey.interrupted:
+        return [Finding("dpkg", "all is configured", "it was interrupted", "dpkg --configure -a")]
+    return []
+
+
+def runs_programs(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if the folder for Standfast's programs is mounted noexec."""
+    return [
+        Finding(path, "programs can run there", "mounted noexec", f"findmnt -T {path}; /etc/fstab")
+        for path in seen.survey.noexec
+        if path != TMP
+    ]
+
+
+def sandbox(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if a unit with PrivateUsers= and PrivateTmp= could not start."""
+    if not seen.survey.namespaces:
+        return []
+    look = "sysctl user.max_user_namespaces: 0 forbids them to everybody"
+    return [Finding("namespaces", "for the units' sandbox", seen.survey.namespaces, look)]
+
+
+def address(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if the machine does not own the address that its servers listen at."""
+    if seen.survey.owns_address:
+        return []
+    what = f"{_section(machine)}.{machine.name}.address"
+    look = "ip -brief address; behind NAT the machine's own is wanted, that the others reach"
+    return [Finding(what, "an address of this machine", f"{machine.address}, no own one", look)]
+
+
+def _section(machine: Machine) -> str:
+    kinds = {Host: "hosts", Witness: "witnesses"}
+    return kinds.get(type(machine), "databases")
+
+
+def large_enough(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if the disk is missing, or smaller than the inventory declares."""
+    assert isinstance(machine, Host)
+    return health.large_enough(cluster, machine, DATA, seen.machine)
+
+
+def room(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return findings if the disk lacks room for the promise, or is nearly full."""
+    return health.room(cluster, DATA, seen.machine)
+
+
+def file_system(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if the file system might lose flushed data."""
+    return health.file_system(DATA, seen.machine)
+
+
+# --- what is there already ---
+
+
+def others(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding for each thing that a deploy would refuse to take over."""
+    return [
+        Finding(r.what.removeprefix(f"{machine.name}: "), r.new, r.old, f"{r.why}; {r.instead}")
+        for r in seen.refusals
+    ]
+
+
+def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Find Kafka's or ZooKeeper's data that are there before the first deploy. If the cluster runs
+    already they are accepted: a reinstalled machine may have kept its disk.
+    """
+    if seen.running:
+        return []
+    found, meta = {}, seen.machine.meta_properties
+    if meta and not seen.machine.set_of("kafka").installed:
+        there = f"broker {meta.get('broker.id', '?')} of cluster {meta.get('cluster.id', '?')}"
+        found[KAFKA] = there
+    if seen.machine.myid and not seen.machine.set_of("zookeeper").installed:
+        found[ZOOKEEPER] = f"voter {seen.machine.myid} of some ensemble"
+    look = "whose are they? Move them away, or take another machine"
+    return [Finding(path, "no data", whose, look) for path, whose in found.items()]
+
+
+def places(cluster: Cluster, machine: Machine) -> dict[int, str]:
+    """The ports that others must reach on a machine, each with its service."""
+    found = dict.fromkeys(
+        cluster.voter_ports if machine.name in cluster.voters else (), "zookeeper"
+    )
+    kafka = dict.fromkeys(cluster.kafka_ports, "kafka")
+    return {**found, **kafka} if isinstance(machine, Host) else found
+
+
+# --- what a deploy takes as it is ---
+
+
+def installing(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if another program is installing packages right now."""
+    if not (holder := seen.survey.installing):
+        return []
+    return [Finding("apt's lock is held by", "nobody", holder, "a deploy waits for it")]
+
+
+def temporary(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if /tmp is mounted noexec."""
+    if TMP not in seen.survey.noexec:
+        return []
+    why = "Java gets a place of its own for the libraries that it unpacks"
+    return [Finding(TMP, "programs can run there", "mounted noexec", why)]
+
+
+def umask(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if the umask is not 022."""
+    if seen.survey.umask == UMASK:
+        return []
+    why = "a deploy sets the modes of its files itself"
+    return [Finding("umask", f"{UMASK:04o}", f"{seen.survey.umask:04o}", why)]
+
+
+def greeting(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if a login shell prints anything."""
+    if not seen.survey.greeting:
+        return []
+    said = repr(seen.survey.greeting[:40])
+    return [Finding("bash -l prints", "nothing", said, "Standfast asks without a log-in shell")]
+
+
+def names(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if /etc/hosts gives a cluster machine other names or another address."""
+    addresses = {name: m.address for name, m in cluster.machines.items()}
+    lines = seen.survey.hosts_file.splitlines()
+    after = with_machines(seen.survey.hosts_file, addresses).splitlines()
+    odd = [line for line in lines if line not in after]
+    why = "a deploy gives each machine a line of its own, and leaves the other names"
+    return [Finding("/etc/hosts", "the machines alone", repr(odd[0]), why)] if odd else []
+
+
+def same_files(mine: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
+    """Return a finding if this controller renders other files than were deployed last. A second
+    controller needs the first one's commit, inventory, passwords and archives.
+    """
+    staged = {service: here.staged for service, here in seen.sets.items() if here.staged}
+    other = [s.service for s in mine if staged.get(s.service, s.fingerprint) != s.fingerprint]
+    why = "fab plan names each difference; a second controller needs the same commit and inventory"
+    return [Finding(listed(other), "as they were deployed last", "others", why)] if other else []
+
+
+@dataclass(frozen=True)
+class Check:
+    """A row of the preflight's table; `on` says which machines are checked."""
+
+    group: str
+    label: str
+    judge: Judge
+    on: Literal["nodes", "hosts"] = "nodes"
+
+
+CHECKS = (
+    Check("machine", "a release with its Python", lambda c, m, s: health.versions(s.machine)),
+    Check("machine", "packages can be installed", packages),
+    Check("machine", "the inventory's address", address),
+    Check("machine", "programs run where they are put", runs_programs),
+    Check("machine", "namespaces for the units' sandbox", sandbox),
+    Check("machine", "clock synchronised", lambda c, m, s: health.synchronised(s.machine)),
+    Check("machine", "disk as large as declared", large_enough, "hosts"),
+    Check("machine", "room for what is promised", room, "hosts"),
+    Check("machine", "ext4 or XFS, with barriers", file_system, "hosts"),
+    Check("there", "units, ports and places free", others),
+    Check("there", "no data of another cluster", data),
+    Check("noted", "apt is free", installing),
+    Check("noted", "programs run in /tmp", temporary),
+    Check("noted", "one firewall", lambda c, m, s: health.other_firewalls(c, s.machine)),
+    Check("noted", "files for others to read", umask),
+    Check("noted", "a log-in shell that is silent", greeting),
+    Check("noted", "a plain hosts file", names),
+)

@@ -1,0 +1,97 @@
+"""What a snapshot shows of lost machines and lost data. Pure.
+
+`fab status` advises by these facts and `fab replace` decides by them, so the two agree.
+"""
+
+from __future__ import annotations
+
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed import in_use
+from standfastctl.cluster.observed.seen import BARE, Snapshot
+from standfastctl.cluster.recovery.under_way import inside, narrowed
+
+# How paramiko refuses a host key that differs from known_hosts, and one that is not in it.
+CHANGED_KEY, UNKNOWN_KEY = "does not match", "not found in known_hosts"
+
+
+def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return the hosts with no voter, no replica, and a broker that neither runs nor is enabled. A
+    host is in this state after `fab remove` and before `fab add`.
+    """
+    if seen.registry.complaint or seen.topics.complaint or not seen.topics.topics:
+        return []
+    parts = (p for topic in seen.topics.topics.values() for p in topic.partitions)
+    serving = {broker for p in parts for broker in p.replicas} | seen.registry.brokers.keys()
+    found = []
+    for name, host in cluster.hosts.items():
+        machine = seen.machines.get(name)
+        starts = machine and (machine.runs("kafka.service") or machine.is_enabled("kafka.service"))
+        if not host.zookeeper_id and host.broker_id not in serving and not starts:
+            found.append(name)
+    return found
+
+
+def never_deployed(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return the machines that answered, and have nothing of Standfast installed."""
+    bare = {name for name, why in seen.unasked.items() if why == BARE}
+    bare |= {n for n, m in seen.machines.items() if not any(s.installed for s in m.sets.values())}
+    return [name for name in cluster.nodes if name in bare]
+
+
+def to_replace(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return the machines that stand in the place of a member of the cluster: those that are bare,
+    show another host key while no server answers there, or are being replaced.
+    """
+    served = seen.served("zookeeper") or seen.served("kafka")
+    bare, outside = never_deployed(cluster, seen), removed(cluster, seen)
+
+    def is_new(name: str) -> bool:
+        why = seen.silence(name)
+        if not (seen.voter(name).complaint and seen.broker(name).complaint):
+            return False
+        return CHANGED_KEY in why or (served and (name in bare or UNKNOWN_KEY in why))
+
+    return [
+        name
+        for name in cluster.nodes
+        if is_begun(seen, name)
+        or (is_new(name) and name not in outside and not is_new_voter(cluster, seen, name))
+    ]
+
+
+def is_begun(seen: Snapshot, name: str) -> bool:
+    """Whether `fab replace` has begun on a machine, and not ended."""
+    return name in seen.machines and seen.machines[name].replacing
+
+
+def is_new_voter(cluster: Cluster, seen: Snapshot, name: str) -> bool:
+    """Whether the inventory gives a machine a vote that no deployed voter knows of."""
+    if name not in cluster.voters:
+        return False
+    line = f"server.{cluster.voters[name].zookeeper_id}="
+    files = [text for m in seen.machines.values() for text in in_use.files(m, "zookeeper").values()]
+    return bool(files) and not any(line in text for text in files)
+
+
+def has_log(seen: Snapshot, name: str) -> bool:
+    """Whether a broker's data were seen on a machine."""
+    return name in seen.machines and bool(seen.machines[name].meta_properties)
+
+
+def members(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return the voters of the current ensemble: a narrowed one's, or else the inventory's."""
+    of = narrowed(seen.machines.values())
+    return inside(cluster, of) if of else list(cluster.voters)
+
+
+def holders(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """Return the members that were seen to hold ZooKeeper's current data, hosts first.
+
+    If a voter was left out of a last stand whose record no machine has, that ensemble is gone. The
+    data that remain are older than the brokers' logs, and do not count.
+    """
+    machines = seen.machines
+    if not narrowed(machines.values()) and any(m.left_out for m in machines.values()):
+        return []
+    found = [n for n in members(cluster, seen) if n in machines and machines[n].voter_data]
+    return sorted(found, key=lambda name: name not in cluster.hosts)

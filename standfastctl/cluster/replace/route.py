@@ -1,0 +1,154 @@
+"""Whether bare machines may take the places of destroyed ones, and by which route. Pure.
+
+A new machine has the old one's name and ids, and none of its data. So the other machines must be
+healthy or left out by --without, the old ones must be off, and no partition may depend on them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum
+
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Partition, Snapshot
+from standfastctl.cluster.recovery import losses
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.roll.without import returned
+from standfastctl.cluster.words import Places, listed, places
+
+
+class Route(Enum):
+    """How new machines get into the cluster."""
+
+    JOIN = "ZooKeeper has a quorum: they join it, and their replicas are filled"
+    NARROW = "the voters with data are a minority: they become the ensemble first"
+    RESTORE = "no voter has ZooKeeper's data: they are installed, and `fab restore` follows"
+    ANEW = "no broker's disk is left: the cluster begins empty"
+
+
+@dataclass(frozen=True)
+class Wait(Refused):
+    """A refusal that ends when another machine is healthy again."""
+
+
+@dataclass(frozen=True)
+class Loss(Refused):
+    """A refusal that states which records are lost, and the command that accepts that."""
+
+
+def command(names: Iterable[str], without: Iterable[str] = (), discard: bool = False) -> str:
+    """Return the command line that replaces these machines."""
+    away = ",".join(sorted(without))
+    options = f"{f' --without={away}' if away else ''}{' --discard' if discard else ''}"
+    return f"fab replace {','.join(names)}{options}"
+
+
+def route(
+    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool = False
+) -> Route | Refused:
+    """Decide how the machines `names` are replaced, or why not yet. With `discard` the operator
+    gives up the partitions that had every replica on them.
+    """
+    again = command(names, cluster.without, discard)
+    if more := [name for name in losses.to_replace(cluster, seen) if name not in names]:
+        together = [name for name in cluster.nodes if name in (*names, *more)]
+        return Refused(f"{listed(more)} must be replaced too", command(together, cluster.without))
+    outside = losses.removed(cluster, seen)
+    others = [name for name in cluster.present if name not in (*names, *outside)]
+    if silent := [name for name in others if seen.silence(name)]:
+        why = f"{silent[0]} cannot be asked: {seen.silence(silent[0])}"
+        without = command(names, {*cluster.without, *silent}, discard)
+        return Wait(why, f"switch {listed(silent)} on; if that takes days: {without}")
+    if not any(losses.has_log(seen, name) for name in cluster.hosts):
+        return _anew(cluster, names, discard)
+    if not health.leading(seen.voters):
+        return _without_quorum(cluster, seen, again)
+    away = replace(cluster, without=frozenset({*cluster.without, *names, *outside}))
+    voters = [name for name in losses.members(cluster, seen) if name in others]
+    if ill := [
+        *(found for name in voters for found in health.serves(name, seen.voters.get(name))),
+        *health.registered(away, seen.registry),
+        *(found for n in away.there(cluster.hosts) for found in health.answers(n, seen.broker(n))),
+        *returned(cluster, seen.registry),
+        *health.unread(seen.topics),
+    ]:
+        return Wait(f"another machine is ill: {ill[0]}", f"fab status; then {again}")
+    return _partitions(cluster, names, seen, discard) or Route.JOIN
+
+
+def _anew(cluster: Cluster, names: Sequence[str], discard: bool) -> Route | Refused:
+    """Decide where no machine that answers has a broker's data."""
+    if away := sorted(cluster.without):
+        why = f"no machine that answers has a broker's data, and {listed(away)} was not asked"
+        return Refused(why, f"switch {listed(away)} on; if destroyed, replace that as well")
+    why = (
+        "no broker's disk is left: all records of the log, the SQLite sinks and the consumers' "
+        "offsets are lost. A PostgreSQL sink keeps what it stored. The cluster can begin empty"
+    )
+    return Route.ANEW if discard else Loss(why, command(names, discard=True))
+
+
+def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Refused:
+    """Decide where ZooKeeper has no leader."""
+    members, holders = losses.members(cluster, seen), losses.holders(cluster, seen)
+    unseen = members if holders else list(cluster.nodes)
+    if away := [name for name in unseen if name in cluster.without]:
+        why = f"ZooKeeper has no quorum, and {listed(away)} may hold the newest data"
+        return Refused(why, f"switch {listed(away)} on; or else fab status")
+    if 2 * len(holders) > len(members):
+        why = f"ZooKeeper has no leader, though {listed(holders)} have its data"
+        return Wait(why, f"fab status; then {again}")
+    return Route.NARROW if holders else Route.RESTORE
+
+
+def _partitions(
+    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool
+) -> Refused | None:
+    """Refuse where a partition depends on a destroyed disk, or is not healthy elsewhere."""
+    again, empty = command(names, cluster.without, discard), _empty(cluster, names, seen)
+    alive, dead = seen.registry.brokers.keys() - empty.keys(), cluster.dead_brokers
+    lost = hopeless(cluster, names, seen)
+
+    def stranded(p: Partition) -> bool:
+        return not alive & set(p.isr) and not set(p.replicas) <= empty.keys()
+
+    if off := health.partitions(
+        seen.topics, lambda _, p: stranded(p) and bool(dead & {*p.replicas})
+    ):
+        hosts = listed(sorted(cluster.without & cluster.hosts.keys()))
+        why = f"no live broker is in sync for {places(off)}, and {hosts} has a replica"
+        return Refused(why, f"switch {hosts} on; if that cannot be done: fab rescue")
+    if last := health.partitions(seen.topics, lambda _, p: stranded(p)):
+        why = (
+            f"only destroyed disks were in sync for {places(last)}: what the other replicas had "
+            "not fetched is lost. The rescue names the offsets, and asks"
+        )
+        which = ",".join(f"{topic}/{n}" for topic in last for n in last[topic]) if lost else "all"
+        rescue = f"fab rescue --elect={which} --gone={','.join(empty.values())}"
+        return Loss(why, f"{rescue}; then {again}")
+    if lost and not discard:
+        why = f"every replica of {places(lost)} was destroyed: all records there are lost"
+        return Loss(f"{why}, and these can begin empty", command(names, cluster.without, True))
+    # Do not require min ISR: a new machine's replica may be what restores it.
+    excused = dead | {host.broker_id for name, host in cluster.hosts.items() if name in names}
+    if late := health.partitions(
+        seen.topics,
+        lambda _, p: bool(alive & set(p.isr)) and (p.leader < 0 or bool(p.behind - excused)),
+    ):
+        why = f"{places(late)} has no leader yet, or a replica elsewhere is not in sync"
+        return Wait(why, f"fab status --watch; then {again}")
+    return None
+
+
+def _empty(cluster: Cluster, names: Collection[str], seen: Snapshot) -> dict[int, str]:
+    """Return, by broker id, the hosts among `names` on which no broker has started yet."""
+    hosts = (host for name, host in cluster.hosts.items() if name in names)
+    return {host.broker_id: host.name for host in hosts if not losses.has_log(seen, host.name)}
+
+
+def hopeless(cluster: Cluster, names: Collection[str], seen: Snapshot) -> Places:
+    """Return the partitions that had every replica on the destroyed machines."""
+    empty = _empty(cluster, names, seen).keys()
+    return health.partitions(seen.topics, lambda _, p: set(p.replicas) <= empty)

@@ -1,0 +1,72 @@
+"""Build the shell commands that make a set live on a host. Callers run them; tests check them."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Mapping
+
+from standfastctl.cluster.files.layout import PROFILE, ROLLS, RUN, SETS
+
+
+def link(service: str, fingerprint: str, name: str) -> str:
+    """Point a service's link `name` to a set by a rename, which a power cut cannot tear."""
+    folder = f"{SETS}/{service}"
+    return f"ln -sfn {fingerprint} {folder}/.{name} && mv -T {folder}/.{name} {folder}/{name}"
+
+
+def restart(service: str, unit: str, fingerprint: str) -> str:
+    """Make a set current and restart its unit. The command does not wait for the restart."""
+    return sh(
+        f"test -d {SETS}/{service}/{fingerprint}",
+        f"rm -f {RUN}/{service}/applied",
+        link(service, fingerprint, "current"),
+        "sync",
+        "systemctl daemon-reload",
+        f"systemctl reset-failed {unit}",
+        f"systemctl restart --no-block {unit}",
+    )
+
+
+def applied(service: str, fingerprint: str) -> str:
+    """Make a set current, and note that the running process took it without a restart."""
+    note = f"{RUN}/{service}/applied"
+    return sh(
+        f"test -d {SETS}/{service}/{fingerprint}",
+        link(service, fingerprint, "current"),
+        f"echo {fingerprint} > {note}.new",
+        f"mv {note}.new {note}",
+        "sync",
+        "systemctl daemon-reload",
+    )
+
+
+def good(service: str, fingerprint: str) -> str:
+    """Mark a set as good: the service was healthy with it, and a failed step returns to it."""
+    return sh(link(service, fingerprint, "good"), "sync")
+
+
+def note(entry: Mapping[str, object], sentence: str) -> str:
+    """Append `entry` to the host's journal of rolls, and write `sentence` to the system log."""
+    line = shlex.quote(json.dumps(entry, ensure_ascii=False))
+    return sh(
+        f"mkdir -p {ROLLS.rpartition('/')[0]}",
+        f"printf '%s\\n' {line} >> {ROLLS}",
+        f"sync {ROLLS}",
+        f"logger -t standfast -p daemon.notice -- {shlex.quote(f'roll: {sentence}')}",
+    )
+
+
+def tool(line: str) -> str:
+    """Wrap a command line so that it finds Kafka's and Standfast's programs, and "$KAFKA".
+
+    It uses no login shell, because the machine's greeting would end up in the output.
+    """
+    return sh(f". {PROFILE}", line)
+
+
+def sh(*commands: str) -> str:
+    """Join commands into one that stops at the first failure. The files that they create are
+    readable by all, whatever the machine's umask.
+    """
+    return f"sh -c {shlex.quote(' && '.join(('umask 022', *commands)))}"

@@ -1,0 +1,166 @@
+"""Work out the steps of a roll, and their order, from a snapshot of the hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from standfastctl.cluster.files import difference
+from standfastctl.cluster.files.changes import SECRET, changes
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health.servers import leading
+from standfastctl.cluster.model import Cluster, Witness
+from standfastctl.cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
+
+Kind = Literal["restart", "apply", "confirm", "reboot", "install"]
+MACHINE, PACKAGES = "machine", "packages"  # the `service` of a step for a whole machine
+WHOLE = (MACHINE, PACKAGES)
+
+
+@dataclass(frozen=True)
+class Due:
+    """A step that makes one service's set live on one host.
+
+    `kind` is "restart", "apply" (the running process takes the change) or "confirm" (the process
+    runs with the set, but has not been seen healthy with it). "reboot" and "install" are steps for
+    whole machines (cluster.maintenance).
+    """
+
+    host: str
+    service: str
+    unit: str
+    kind: Kind
+    fingerprint: str  # the set to make live
+    good: str | None  # the set to put back
+    why: tuple[str, ...] = ()  # sentences
+    # Dynamic broker settings to change. None deletes a setting, which would outlive a restart.
+    settings: Mapping[str, str | None] = field(default_factory=dict)
+    down: bool = False  # its process does not run
+    runs: str | None = None  # the set that it has now
+
+    @property
+    def name(self) -> str:
+        """The step's name on screens and in journals: "kafka on kafka1"."""
+        return self.host if self.service == MACHINE else f"{self.service} on {self.host}"
+
+
+def due(
+    cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Snapshot
+) -> dict[tuple[str, str], Due]:
+    """Return every step that is due, by host and service. Only a staged set can be due.
+
+    A machine that could not be asked is left out: `seen.unasked` names it.
+    """
+    return {
+        (host, wanted.service): step
+        for host, mine in sets.items()
+        if (machine := seen.machines.get(host)) is not None
+        for wanted in mine
+        if wanted.unit and (step := _due(host, wanted, machine, seen))
+    }
+
+
+def not_staged(
+    sets: Mapping[str, Sequence[FileSet]], seen: Snapshot
+) -> dict[tuple[str, str], FileSet]:
+    """Return the rendered sets that a deploy would stage: those not staged, or not intact."""
+    return {
+        (host, wanted.service): wanted
+        for host, mine in sets.items()
+        if (machine := seen.machines.get(host)) is not None
+        for wanted in mine
+        if not is_staged(wanted, machine.set_of(wanted.service))
+    }
+
+
+def is_staged(wanted: FileSet, here: SetSeen) -> bool:
+    """Whether a rendered set is the staged one, and all its files on the host are intact."""
+    there = {name: file.digest for name, file in here.files.get(here.staged or "", {}).items()}
+    return here.staged == wanted.fingerprint and there == wanted.digests
+
+
+def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Due | None:
+    here = machine.set_of(wanted.service)
+    unit = wanted.unit or ""
+    # A deploy, not a roll, brings up a service that was never healthy.
+    if here.staged is None or here.good is None:
+        return None
+    down = machine.is_down(unit)
+    runs = (None if down else here.running) or here.current
+    old, new = texts(here, runs), texts(here, here.staged)
+    began_with = old if down else texts(here, here.started)
+    known = [texts(here, fingerprint) for fingerprint in here.files]
+    there = seen.overridden(host)
+    settings: dict[str, str | None] = {}
+    if wanted.service == "kafka" and not down and (runs != here.staged or not there.complaint):
+        settings = difference.corrections(began_with, new, there.settings, *known)
+    kind: Kind = "apply"
+    why: Sequence[str]
+    if runs != here.staged:
+        apart = difference.difference(began_with, new)
+        if down or apart.restart or not difference.reachable(settings, there.settings):
+            kind = "restart"
+            settings = difference.corrections(new, new, there.settings, *known)
+        why = ["it runs on a set that is not on the host any more"]
+        if runs in here.files:
+            why = changes(_shown(wanted, old), _shown(wanted, new)) or _hidden(wanted)
+    elif here.current != here.staged:
+        why = ["it runs with what is staged; at its next start it would not"]
+    elif settings:
+        why = [_correction(name, value, there.settings) for name, value in settings.items()]
+    elif here.good != here.staged and down:
+        kind, why = "restart", ["it does not run, and was not seen healthy with what is staged"]
+    elif here.good != here.staged:
+        kind, why = "confirm", ["it runs with it, and was not seen healthy since"]
+    else:
+        return None
+    return Due(
+        host, wanted.service, unit, kind, here.staged, here.good, tuple(why), settings, down, runs
+    )
+
+
+def _correction(name: str, value: str | None, there: Mapping[str, str]) -> str:
+    if value is None:
+        return f"{name}: {there[name]} was set on the running broker; its file decides again"
+    return f"{name}: {there.get(name, 'nothing')} -> {value} on the running broker"
+
+
+def _shown(wanted: FileSet, texts: Mapping[str, str]) -> dict[str, str]:
+    return {name: text for name, text in texts.items() if name not in wanted.secrets}
+
+
+def _hidden(wanted: FileSet) -> list[str]:
+    secrets = ", ".join(sorted(wanted.secrets))
+    return [f"{secrets}: {SECRET}"] if secrets else ["comments only"]
+
+
+# --- the order ---
+
+
+def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
+    """Return the next of the steps `left`, or None if there are none.
+
+    Services that are down go first: the roll may cure them. Then come ZooKeeper's witnesses,
+    followers and leader; the brokers, the controller last; the aides; and the consumers, one by
+    one. Leader and controller are read from `seen` each time, because they change during a roll.
+    """
+    machines = list(cluster.machines)
+    controller = seen.registry.controller
+
+    def rank(step: Due) -> tuple[object, ...]:
+        host = cluster.machines[step.host]
+        if step.service == "zookeeper":
+            last = step.host in leading(seen.voters)
+        else:
+            number = getattr(host, "broker_id", None)
+            last = step.service == "kafka" and number == controller
+        return (
+            not step.down,
+            cluster.services.index(step.service),
+            last,
+            step.service == "zookeeper" and not isinstance(host, Witness),
+            machines.index(step.host),
+        )
+
+    return min(left, key=rank, default=None)

@@ -1,0 +1,252 @@
+"""The roll's gates: whether a host may be restarted now, and whether it is well again after it.
+
+Each gate is a pure function of a snapshot and returns findings; an empty list opens the gate.
+Anything unreadable counts as unhealthy. A fault of the service itself never blocks its restart,
+because the restart may cure it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.health.machines import free
+from standfastctl.cluster.model import AIDES, Cluster, Host, Script
+from standfastctl.cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
+from standfastctl.cluster.recovery.under_way import inside, last_stand, narrowed, survivor
+from standfastctl.cluster.roll.due import WHOLE, Due
+from standfastctl.cluster.roll.without import returned, waits
+from standfastctl.cluster.words import few, listed, places
+
+# --- before a host is touched ---
+
+
+def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
+    """Return the findings that forbid this step now."""
+    whole = step.service in WHOLE
+    found = asked(seen, step.host) or ([] if whole else told(seen.machines[step.host], step))
+    if stand := last_stand(seen):
+        where = "fab status: the other hosts come first"
+        shown = f"{survivor(cluster, stand)} takes, or took, writes alone"
+        found.append(Finding("cluster", "no last stand", shown, where))
+    if of := narrowed(seen.machines.values()):
+        shown = f"ZooKeeper's ensemble is narrowed to {listed(inside(cluster, of))}"
+        found.append(Finding("ensemble", "all of its voters", shown, "fab rejoin, one by one"))
+    if step.service in AIDES:
+        return found
+    found += disks(cluster, seen, [step.host] if step.down else cluster.present)
+    if step.down:
+        # A stopped service cannot get worse, and the other services may be waiting for it.
+        return found + (_quorum(seen) if step.service == "kafka" else [])
+    mine = step.host if whole or step.service == "zookeeper" else None
+    found += health.ensemble(cluster, seen.voters, but=mine)
+    if harm := waits(cluster, seen.topics, step.host, step.service):
+        where = f"switch {listed(sorted(cluster.without))} on first"
+        found.append(Finding(step.name, "a restart that harms nobody", harm, where))
+    own = cluster.hosts.get(step.host) if whole or step.service == "kafka" else None
+    found += brokers(cluster, seen, but=own)
+    found += replicas(cluster, seen.topics, but=own)
+    if own is not None:
+        found += keeps_min_isr(seen.topics, own)
+        found += copies(seen.topics, own)
+    for name in cluster.consumers:
+        if name == step.service or (whole and own is not None):
+            found += others_run(cluster, seen, name, step.host)
+    return found
+
+
+def asked(seen: Snapshot, host: str) -> list[Finding]:
+    """Return a finding if the host did not answer over SSH."""
+    if host in seen.machines:
+        return []
+    where = f"is {host} switched on, and in reach?"
+    return [Finding(host, "an answer over SSH", seen.silence(host), where)]
+
+
+def told(machine: MachineSeen, step: Due) -> list[Finding]:
+    """Return a finding if systemd did not report the state of the step's unit."""
+    where = f"systemctl status {step.unit} on {step.host}"
+    silence = Finding(step.unit, "systemd's word on how it is", "none", where)
+    return [] if machine.units.get(step.unit) else [silence]
+
+
+def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Finding]:
+    """Return a finding for each of `hosts` whose broker disk is nearly full or was not seen."""
+    found = []
+    for name in (name for name in hosts if name in cluster.hosts):
+        machine, what = seen.machines.get(name), f"{DATA} on {name}"
+        if disk := machine.disks.get(DATA) if machine else None:
+            found += free(what, disk)
+        else:
+            why = seen.silence(name) or "no such directory"
+            found.append(Finding(what, "a disk with room", why, f"df {DATA}"))
+    return found
+
+
+def brokers(cluster: Cluster, seen: Snapshot, but: Host | None = None) -> list[Finding]:
+    """Find brokers that are unregistered, unknown to the inventory, silent or unaware of a peer,
+    and a missing controller. The broker of `but` may be ill; those in --without must be down.
+    """
+    found = health.registered(cluster, seen.registry, but) + returned(cluster, seen.registry)
+    for name, host in cluster.there(cluster.hosts).items():
+        if host != but:
+            found += health.knows_all(cluster, name, seen.broker(name), but)
+    return found
+
+
+def replicas(cluster: Cluster, topics: TopicsSeen, but: Host | None = None) -> list[Finding]:
+    """Find partitions that are offline, under their min ISR, or have a replica out of sync.
+    Replicas on `but` and on machines that are down for days may be out of sync.
+    """
+    found = health.whole(topics, cluster.dead_brokers | ({but.broker_id} if but else set()))
+    return found if topics.complaint else [*found, *health.writable(topics)]
+
+
+def keeps_min_isr(topics: TopicsSeen, host: Host) -> list[Finding]:
+    """Return a finding for each topic that would fall under its min ISR without the host."""
+    where = "nothing could be written there meanwhile: journalctl -u kafka.service"
+    return [
+        Finding(
+            name,
+            f"{topics.topics[name].min_isr} in-sync replicas without broker {host.broker_id}",
+            f"fewer on partitions {few(numbers)}",
+            where,
+        )
+        for name, numbers in health.short(topics, but={host.broker_id}).items()
+    ]
+
+
+def copies(topics: TopicsSeen, host: Host) -> list[Finding]:
+    """Return a finding for each topic with a partition whose only replica is on this host."""
+    found = []
+    for name, numbers in health.single(topics).items():
+        there = topics.topics[name].partitions
+        if alone := [n for n in numbers if host.broker_id in there[n].replicas]:
+            shown = f"one, on partitions {few(alone)}"
+            where = f"kafka-reassign-partitions.sh, or delete the topic {name}"
+            found.append(Finding(name, "more than one replica", shown, where))
+    return found
+
+
+def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> list[Finding]:
+    """Return a finding if no other host runs the consumer, so that none could take over."""
+    unit = cluster.units(host)[consumer]
+    others = [machine for name, machine in seen.machines.items() if name != host]
+    if any(machine.runs(unit) for machine in others):
+        return []
+    where = f"journalctl -u {unit} on the other hosts"
+    return [Finding(consumer, "the same consumer on another host", "none runs", where)]
+
+
+def _quorum(seen: Snapshot) -> list[Finding]:
+    if health.leading(seen.voters):
+        return []
+    where = f"{health.EVERY_VOTER}: a majority must run"
+    return [Finding("ensemble", "a quorum with a leader", "none", where)]
+
+
+# --- after it was restarted ---
+
+
+def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
+    """Find what is wrong with the step's own service. `began` is a snapshot of its new process.
+
+    If a finding lasts until the timeout, the roll puts the last good set back.
+    """
+    found = asked(seen, step.host)
+    if found:
+        return found
+    found = runs(seen.machines[step.host], step)
+    if step.service == "zookeeper":
+        voter = seen.voter(step.host)
+        found += health.serves(step.host, voter) or health.membership(cluster, step.host, voter)
+    elif step.service == "kafka":
+        found += _rejoined(cluster, seen, cluster.hosts[step.host])
+    elif step.service in cluster.consumers and not seen.topics.complaint:
+        found += progress(cluster, seen, began, [step.service])
+    return found
+
+
+def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
+    """Find what is wrong with the rest of the cluster after a step. If a finding lasts until the
+    timeout, the roll stops and leaves the host as it is.
+    """
+    if step.down or step.service in AIDES:
+        return []  # other stopped services come next, or are not the roll's to cure
+    found = health.ensemble(cluster, seen.voters)
+    found += brokers(cluster, seen)
+    found += replicas(cluster, seen.topics)
+    if step.service == "kafka":
+        dead = cluster.dead_brokers
+        found += health.preferred(seen.topics, dead) if not seen.topics.complaint else []
+        found += progress(cluster, seen, began, cluster.consumers)
+    return found
+
+
+def runs(machine: MachineSeen, step: Due) -> list[Finding]:
+    """Return a finding if the unit is not active, or runs with another set than the step's."""
+    shown = machine.units.get(step.unit, {})
+    here = machine.set_of(step.service)
+    where = f"journalctl -u {step.unit} on {step.host}"
+    state = shown.get("ActiveState", "unknown")
+    if state != "active":
+        restarts = shown.get("NRestarts", "0")
+        often = f", started again {restarts} times" if restarts != "0" else ""
+        return [
+            Finding(step.unit, "active", f"{state} ({shown.get('SubState', '')}){often}", where)
+        ]
+    if here.running != step.fingerprint:
+        now = f"with {here.running or 'an unknown set'}"
+        return [Finding(step.unit, f"to run with {step.fingerprint}", now, where)]
+    return []
+
+
+def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
+    """Return findings if the broker is unregistered, silent, or out of sync on any partition."""
+    found = health.registration(cluster, seen.registry, host)
+    found += health.answers(host.name, seen.broker(host.name))
+    if late := health.behind(seen.topics, host.broker_id):
+        what, where = f"broker {host.broker_id}", f"journalctl -u kafka.service on {host.name}"
+        shown = f"not in sync with {places(late)}"
+        found.append(Finding(what, "in sync with every leader", shown, where))
+    return found + health.unread(seen.topics)
+
+
+def progress(
+    cluster: Cluster, seen: Snapshot, began: Snapshot, consumers: Iterable[str]
+) -> list[Finding]:
+    """Return a finding for each consumer that is stuck since `began`, or cannot be judged. A
+    partition is not stuck if its offset moved, reached the old end, or met an open transaction.
+    """
+    found = []
+    for name in consumers:
+        then, now = began.group(name), seen.group(name)
+        where = f"journalctl -u consumer-{name}.service on every host"
+        if now.complaint:
+            found.append(Finding(name, "its group's positions", now.complaint, where))
+            continue
+        if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
+            continue  # this script keeps its offsets outside Kafka
+        topics = cluster.consumers[name].topics
+        if unknown := [topic for topic in topics if not began.ends.get(topic)]:
+            why = f"nobody told of {listed(unknown)}"
+            found.append(Finding(name, "to know how long its topics are", why, where))
+            continue
+        stuck = [
+            f"{topic}/{partition}"
+            for topic in topics
+            for partition, end in began.ends[topic].items()
+            if partition not in now.held.get(topic, {})
+            and _at(now.committed, topic, partition) < end
+            and _at(now.committed, topic, partition) <= _at(then.committed, topic, partition)
+        ]
+        if stuck:
+            shown = f"stands still at {', '.join(stuck[:4])}{' …' if len(stuck) > 4 else ''}"
+            found.append(Finding(name, "a consumer that reads on", shown, where))
+    return found
+
+
+def _at(committed: Mapping[str, Mapping[int, int]], topic: str, partition: int) -> int:
+    return committed.get(topic, {}).get(partition, 0)

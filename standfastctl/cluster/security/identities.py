@@ -1,0 +1,100 @@
+"""The identity of each program: its key, the authority that signs it, and who may read it.
+
+There are two authorities. Everybody trusts the cluster's. Kafka also trusts the applications', but
+ZooKeeper does not, since any client of ZooKeeper may read all that it holds.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from standfastctl.cluster.model import Cluster, Host, Monitor, Node
+from standfastctl.cluster.settings.values import FEED
+
+CLUSTER, APPLICATIONS = "cluster", "applications"
+OWN = "identity.pem"  # an identity's key and certificate, in one file: they change together
+SERVERS = "ca.crt"  # the authority of the servers' certificates
+CLIENTS = "clients.crt"  # the authorities of a broker's clients, and of both ends of a scrape
+MONITORING = "monitoring"  # the identity that reads the metrics
+BELIEVE_BOTH = ("kafka", "metrics", MONITORING)
+
+
+@dataclass(frozen=True)
+class Identity:
+    """A key and its certificate. `name` is its folder's name, and `common` its subject's CN. `user`
+    runs the programs that use it. `address` is where they serve, or "" for pure clients.
+    """
+
+    name: str
+    common: str
+    cluster: str
+    user: str
+    address: str = ""
+    authority: str = CLUSTER
+
+    @property
+    def subject(self) -> str:
+        """The subject, as Kafka and ZooKeeper write it."""
+        return subject(self.cluster, self.common, self.authority)
+
+    @property
+    def believed(self) -> dict[str, tuple[str, ...]]:
+        """The trust files beside the key, each with the names of the authorities in it."""
+        brokers = {CLIENTS: (CLUSTER, APPLICATIONS)} if self.name in BELIEVE_BOTH else {}
+        return {SERVERS: (CLUSTER,), **brokers}
+
+
+def subject(cluster: str, common: str, authority: str = CLUSTER) -> str:
+    """The subject of a certificate, the most specific part first. ZooKeeper and Kafka compare it
+    letter by letter.
+    """
+    unit = f"OU={APPLICATIONS}," if authority == APPLICATIONS else ""
+    return f"CN={common},{unit}O={cluster}"
+
+
+def of_machine(cluster: Cluster, node: Node | Monitor) -> list[Identity]:
+    """The identities that a machine holds.
+
+    Its root has the operator's identity: root on a voter or a broker can change all that these hold
+    anyway. All brokers share one subject, since each must change nodes in ZooKeeper that another
+    one made.
+    """
+    if isinstance(node, Monitor):
+        return [replace(application(cluster, MONITORING), user="standfast-monitor")]
+    found = [Identity("root", "operator", cluster.name, "root")]
+    if node.name in cluster.voters:
+        found.append(Identity("zookeeper", "zookeeper", cluster.name, "zookeeper", node.address))
+    if isinstance(node, Host):
+        found.append(Identity("kafka", "kafka", cluster.name, "kafka", node.address))
+        found += [application(cluster, name) for name in cluster.consumers]
+    # The applications' authority signs this one: the cluster's would let its key open ZooKeeper.
+    user = "standfast-metrics"
+    return [*found, Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)]
+
+
+def operator(cluster: Cluster) -> Identity:
+    """Return the identity of the operator on the controller."""
+    return Identity("operator", "operator", cluster.name, "")
+
+
+def principal(cluster: Cluster, name: str) -> str:
+    """Return an application's principal in Kafka."""
+    shown = name if name in cluster.password_files else application(cluster, name).subject
+    return f"User:{shown}"
+
+
+def applications(cluster: Cluster) -> list[str]:
+    """Every application that the inventory knows: the feed, the consumers, the user's own, and
+    the monitoring.
+    """
+    return [FEED, *cluster.consumers, *cluster.applications, MONITORING]
+
+
+def application(cluster: Cluster, name: str) -> Identity:
+    """The identity of one of applications(). Kafka denies a revoked name for ever, so its successor
+    gets another: after feed comes feed.2.
+    """
+    revoked = cluster.security.revoked if cluster.security else ()
+    names = (name, *(f"{name}.{number}" for number in range(2, len(revoked) + 2)))
+    common = next(one for one in names if one not in revoked)
+    return Identity(name, common, cluster.name, "standfast", authority=APPLICATIONS)

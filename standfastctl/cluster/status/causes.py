@@ -1,0 +1,248 @@
+"""Find the faults that cost a cluster redundancy or writes, each with its remedy.
+
+Each fault is reported once, by the cause that explains most of it. A failed query is a cause too.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.health import servers as health
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.recovery.losses import members
+from standfastctl.cluster.recovery.under_way import last_stand, narrowed, survivor
+from standfastctl.cluster.renewal.certificates import ended
+from standfastctl.cluster.sizes import show_size
+from standfastctl.cluster.status import authority
+from standfastctl.cluster.status.explain import Cause, Explain
+from standfastctl.cluster.status.overview import disk_view, lag
+from standfastctl.cluster.status.way_back import way_back
+from standfastctl.cluster.status.writes import Writes, lives
+from standfastctl.cluster.words import Places, listed, places
+
+EXPIRED = "certificate has expired"  # OpenSSL's words
+
+
+def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
+    """Return every cause, the most urgent first."""
+    first, last = way_back(cluster, seen, explain)
+    return [
+        *authority.causes(cluster, seen),
+        *certificates(seen),
+        *first,
+        *disks(cluster, seen, explain),
+        *quorum(cluster, seen, explain),
+        *brokers(cluster, seen, explain),
+        *partitions(cluster, seen, writes, explain),
+        *ensemble(cluster, seen, explain),
+        *last,
+        *topics(cluster, seen, writes),
+        *unasked(cluster, seen, writes, explain),
+    ]
+
+
+def certificates(seen: Snapshot) -> list[Cause]:
+    """Find expired certificates, in files or as a server presents them. They shut every client out,
+    so that all servers look dead.
+    """
+    now = datetime.fromtimestamp(seen.at, UTC)
+    there = {name for name, machine in seen.machines.items() if ended(machine.identities, now)}
+    there |= {name for name, voter in seen.voters.items() if EXPIRED in voter.complaint}
+    there |= {name for name, broker in seen.brokers.items() if EXPIRED in broker.complaint}
+    if not there:
+        return []
+    what = f"certificates have ended on {listed(sorted(there))}, and nobody can connect there"
+    return [Cause(what, "fab renew")]
+
+
+def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Find disks that are missing or will soon be full: a broker stops on a full disk."""
+    found = []
+    for name in cluster.hosts:
+        machine = seen.machines.get(name)
+        if machine is None or name in explain.away:
+            continue
+        here = disk_view(cluster, machine)
+        if here is None:
+            found.append(Cause(f"there is no {DATA} on {name}", f"on {name}: is its disk mounted?"))
+            continue
+        left = f"{show_size(here.free)} of {show_size(here.size)}"
+        if here.soon:
+            what = f"{name}'s disk has {left} left, and its broker stops when it is full"
+            found.append(Cause(what, f"on {name}: du -xh --max-depth=2 /; free some"))
+    return found
+
+
+def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Report a ZooKeeper without a leader: no failover happens, and nothing can be changed."""
+    if explain.led:
+        return []
+    voters = members(cluster, seen)
+    most = len(voters)
+    answer = sum(not v.complaint for name, v in seen.voters.items() if name in voters)
+    what = f"ZooKeeper has no quorum: {answer} of {most} voters answer, {most // 2 + 1} must"
+    here = [name for name in cluster.voters if name not in explain.away]
+    mends = [cause.do for cause in explain.together("zookeeper", here, explain.voter)]
+    first, _ = way_back(cluster, seen, explain)
+    mends += [cause.do for cause in first]
+    do = mends[0] if mends else f"fab status --watch; or else {health.EVERY_VOTER}"
+    # A new producer gets its producer id from ZooKeeper.
+    return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
+
+
+def brokers(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Find brokers that are missing, unhealthy or unknown, and a missing controller."""
+    here = [name for name in cluster.hosts if name not in explain.away]
+    found = explain.together("kafka", here, explain.broker)
+    registry = seen.registry
+    if registry.complaint:
+        return found
+    for number, address in health.strangers(cluster, registry).items():
+        what = f"broker {number} at {address} is of no host of the inventory"
+        found.append(Cause(what, "stop it, or name its host in the inventory"))
+    alive = any(lives(cluster, seen, name) for name in cluster.hosts)
+    if alive and not health.has_controller(cluster, registry):
+        what = "no broker is the controller: no dead leader is replaced"
+        found.append(Cause(what, health.EVERY_BROKER))
+    return found
+
+
+def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
+    """Find leaderless or lagging partitions on live brokers, and those with too few replicas."""
+    found = []
+    # Where the last in-sync replica is on a dead broker, that broker is the cause.
+    leaderless = health.partitions(
+        seen.topics, lambda _, p: p.leader not in writes.live and bool(set(p.isr) & writes.live)
+    )
+    if leaderless:
+        what = f"no leader yet for {places(leaderless)}"
+        found.append(Cause(what, "fab status again, in some seconds; if it stays: fab rescue"))
+    late: dict[str, list[str]] = {}
+    for name, host in cluster.hosts.items():
+        there = health.behind(seen.topics, host.broker_id) if host.broker_id in writes.live else {}
+        if not there or explain.broker(name) is not None:
+            continue  # brokers() already reports an unhealthy broker
+        count = sum(map(len, there.values()))
+        which = places(there) if count < writes.all else f"any of the {count} partitions"
+        late.setdefault(which, []).append(name)
+    for which, hosts in late.items():
+        what = f"running, but not in sync with {which}: kafka on {listed(hosts)}"
+        where = f"journalctl -u kafka.service on {listed(hosts)}"
+        found.append(Cause(what, f"fab status --watch: it catches up; or else {where}"))
+    if writes.never:
+        what = f"fewer replicas than a write needs: {places(writes.never)}"
+        found.append(Cause(what, _copies(writes.never)))
+    single = health.single(seen.topics)
+    if alone := {name: there for name, there in single.items() if name not in writes.never}:
+        what = f"a single copy, which dies with its machine: {places(alone)}"
+        found.append(Cause(what, _copies(alone)))
+    return found
+
+
+def _copies(found: Places) -> str:
+    return f"kafka-reassign-partitions.sh, or delete {listed(found)}"
+
+
+def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Find voters that do not serve, are out of sync, or belong to another ensemble."""
+    if not explain.led:
+        return []  # quorum() says so
+    of = narrowed(seen.machines.values())
+    voters = members(cluster, seen)
+    here = [name for name in voters if name not in explain.away]
+    found = explain.together("zookeeper", here, explain.voter)
+    marked = [name for name in here if name in seen.machines and seen.machines[name].left_out]
+    if marked and not of:
+        what = f"ZooKeeper on {listed(marked)} is still held back by a last stand that is over"
+        found.insert(0, Cause(what, f"standfast ensemble whole on {listed(marked)}, as root"))
+    others = len(voters) - 1
+    silent = sum(explain.voter(name) is not None for name in voters)
+    leaders = health.leading(seen.voters)
+    for name in leaders:
+        synced = seen.voters[name].synced
+        if synced is None or synced < others - silent:
+            count = "an unknown number" if synced is None else synced
+            what = f"ZooKeeper's leader {name} has {count} of {others} followers in sync"
+            found.append(Cause(what, "journalctl -u zookeeper.service on the followers"))
+    if len(leaders) > 1:
+        what = f"{listed(leaders)} both say that they lead ZooKeeper"
+        found.append(Cause(what, f"journalctl -u zookeeper.service on {listed(leaders)}"))
+    apart = [
+        name
+        for name, voter in seen.voters.items()
+        if voter.state and not of and health.membership(cluster, name, voter)
+        if (name, "zookeeper") not in explain.steps  # otherwise the roll mends it
+    ]
+    if apart:
+        what = f"ZooKeeper on {listed(apart)} counts other voters than the inventory's"
+        found.append(Cause(what, "fab move-voter"))
+    return found
+
+
+def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
+    """Find topics that are missing, or whose min ISR is lowered."""
+    found: list[Cause] = []
+    if not writes.known:
+        return found
+    lost = [n for n in cluster.all_topics if n not in seen.topics.topics]
+    if lost:
+        found.append(Cause(f"there is no topic {listed(lost)}", "make deploy", "down"))
+    stand = last_stand(seen)
+    if writes.lowered and stand:
+        names = listed(writes.lowered)
+        what = f"{survivor(cluster, stand)}'s guardian lowered min ISR to 1 on {names}"
+        back = "by itself when every partition has its copies in sync"
+        found.append(Cause(what, f"fab status --watch: the guardian puts it back, {back}"))
+    elif writes.lowered:
+        what = f"min ISR is lowered on {listed(writes.lowered)}"
+        inner = [name for name in writes.lowered if name.startswith("__")]
+        do = "make deploy"
+        if inner:
+            set_to = f"--add-config min.insync.replicas=2 --topic {inner[0]}"
+            tool = f'kafka-configs.sh --bootstrap-server "$KAFKA" --alter {set_to}'
+            do = f"on a host: {tool}; then make deploy"
+        if writes.alone:
+            do = f"wait for a second broker; {do}"
+        found.append(Cause(what, do))
+    return found
+
+
+def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
+    """Find the failed queries that no dead machine explains."""
+    found = [
+        Cause(f"{name} could not be looked at: {why}", f"ssh {name}")
+        for name in cluster.nodes
+        if (why := seen.silence(name)) and name not in explain.away
+    ]
+    again = f"fab status again; {health.EVERY_BROKER}"
+    if explain.led and seen.registry.complaint:
+        what = f"what ZooKeeper holds could not be read: {seen.registry.complaint}"
+        found.append(Cause(what, "fab status again; journalctl -u zookeeper.service"))
+    if not any(not broker.complaint for broker in seen.brokers.values()):
+        return found  # nobody to ask: the brokers' own causes say so
+    if not writes.known:
+        there = seen.topics.complaint or "there is none at all"
+        return [*found, Cause(f"the topics could not be read: {there}", again)]
+    if explain.led and seen.topics.unset:
+        found.append(Cause(f"the topics' settings could not be read: {seen.topics.unset}", again))
+    for name in cluster.hosts:
+        own = seen.overridden(name)
+        if own.complaint and name not in explain.away and explain.broker(name) is None:
+            what = f"the settings of {name}'s broker could not be read: {own.complaint}"
+            found.append(Cause(what, again))
+    silent: dict[str, list[str]] = {}
+    for name in cluster.consumers:
+        behind = lag(cluster, name, seen)
+        reason = behind.complaint
+        if behind.partitions and not writes.stopped:
+            reason = f"nobody told how long {behind.partitions} of its partitions are"
+        elif behind.records and behind.seconds is None and not writes.stopped:
+            reason = "nothing of what waits for it could be fetched"
+        if reason:
+            silent.setdefault(reason, []).append(name)
+    for reason, names in silent.items():
+        what = f"how far {listed(names)} {'is' if len(names) == 1 else 'are'} could not be read"
+        found.append(Cause(f"{what}: {reason}", again))
+    return found

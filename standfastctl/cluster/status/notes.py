@@ -1,0 +1,203 @@
+"""Find the faults that cost a cluster no redundancy: the notes of `fab status`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.maintenance.needs import aside
+from standfastctl.cluster.model import AIDES, UNITS, Cluster, Stage
+from standfastctl.cluster.observed.seen import AlarmSeen, Snapshot
+from standfastctl.cluster.plan import upgrade
+from standfastctl.cluster.reassignment.throttle import forgotten
+from standfastctl.cluster.secure import stages
+from standfastctl.cluster.settings.protocol import PROTOCOL
+from standfastctl.cluster.sizes import show_size
+from standfastctl.cluster.status.explain import (
+    Cause,
+    Explain,
+    Missing,
+    Steps,
+    open_ports,
+    serves,
+    unreached,
+)
+from standfastctl.cluster.status.overview import disk_view, last_roll
+from standfastctl.cluster.words import listed
+
+TOLD = 3600.0  # seconds for which an alarm is mentioned, even if it is over
+SHOWN = 160  # characters shown of an alarm's sentence
+# What a host loses while each aide does not run there.
+MISSED = {
+    "probe": "what hangs there is not restarted",
+    "alert": "its alarms reach nobody",
+    "guardian": "alone, its broker would take no writes",
+    "metrics": "Prometheus sees nothing of it",
+}
+
+
+def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) -> list[Cause]:
+    """Return every note, except those on consumers, which cluster.status.stored makes."""
+    return [
+        *reach(cluster, seen),
+        *removed(explain),
+        *supervision(cluster, seen, explain),
+        *disks(cluster, seen),
+        *limits(cluster, seen),
+        *put_aside(seen),
+        *upgraded(seen),
+        *securing(seen),
+        *changes(
+            seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
+        ),
+        *alarms(cluster, seen),
+    ]
+
+
+def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note that the controller has SSH only, so that a host asked the servers in its place."""
+    if not seen.by or not serves(seen):
+        return []
+    what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
+    return [Cause(what, f"for fab roll and fab audit {open_ports(cluster)}", "full")]
+
+
+def securing(seen: Snapshot) -> list[Cause]:
+    """Note a move to TLS that has not finished."""
+    moves = [move for machine in seen.machines.values() if (move := stages.noted(machine))]
+    if not moves:
+        return []
+    stage = moves[0].stage
+    what = f"the cluster is at {stages.named(stage)}: strangers may still be let in"
+    option = " --back" if moves[0].back else " --close" if stage >= Stage.APPLICATIONS else ""
+    return [Cause(what, f"fab secure{option}", "full")]
+
+
+def removed(explain: Explain) -> list[Cause]:
+    """Note the hosts that the inventory names, though they were removed or not yet added."""
+    do = "take it out of the inventory, then make deploy and fab roll; or fab add {}"
+    what = "{} is no part of the cluster: it was removed, or not added yet"
+    return [Cause(what.format(name), do.format(name), "full") for name in explain.removed]
+
+
+def supervision(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Note aides that do not run, and services that restart repeatedly."""
+    here = [n for n in cluster.nodes if n in seen.machines and n not in explain.away]
+    found = [
+        Cause(f"{c.what}: {MISSED[aide]}", c.do, "full")
+        for aide in AIDES
+        for c in explain.together(
+            aide,
+            [name for name in here if aide in cluster.units(name)],
+            lambda n, a=aide: explain.unit(n, a, UNITS[a]),  # type: ignore[misc]
+        )
+    ]
+    for service in cluster.services:
+        if service in cluster.consumers:
+            continue  # cluster.status.stored reports on consumers
+        names = [name for name in here if service in cluster.units(name)]
+        if often := explain.restarted(names, service, UNITS[service]):
+            found.append(Cause(often.what, often.do, "full"))
+    return found
+
+
+def disks(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note disks that will fill up. cluster.status.causes reports those that are full soon."""
+    full = {}
+    for name in cluster.hosts:
+        machine = seen.machines.get(name)
+        here = disk_view(cluster, machine) if machine else None
+        if here and here.days_left is not None and not here.soon:
+            full[name] = here.days_left, here
+    if not full:
+        return []
+    when = listed(f"{left:.1f} days on {name}" for name, (left, _) in full.items())
+    most = max((here for _, here in full.values()), key=lambda here: here.bytes_per_day)
+    what = f"full in {when}: the disk, at {show_size(most.bytes_per_day)} a day ({most.rate})"
+    do = f"less data or days (topics' retention.ms, promise), or larger disks: df {DATA}"
+    return [Cause(what, do, "full")]
+
+
+def limits(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note replication throttles that no running reassignment needs any more."""
+    if not (topics := forgotten(seen.topics)):
+        return []
+    what = f"how fast copies are filled is still limited: {listed(topics)}"
+    return [Cause(what, f"fab add {next(iter(cluster.hosts))}: it takes the limits away", "full")]
+
+
+def put_aside(seen: Snapshot) -> list[Cause]:
+    """Note data that was put aside on the machines: damaged data, and copies no longer needed."""
+    there = {name: found for name, m in seen.machines.items() if (found := aside(m))}
+    if not there:
+        return []
+    of = listed(
+        f"{show_size(size)} in {path} on {name}"
+        for name, paths in there.items()
+        for path, size in paths.items()
+    )
+    return [Cause(f"put aside: {of}", "look at it where you want to; then fab prune", "full")]
+
+
+def upgraded(seen: Snapshot) -> list[Cause]:
+    """Note an upgrade of Kafka that has not finished."""
+    if not (what := upgrade.stands(seen.machines.values())):
+        return []
+    do = f"when all is well, leave {PROTOCOL} out of the inventory; make deploy, fab roll"
+    return [Cause(what, do, "full")]
+
+
+def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
+    """Note sets that are not staged, staged but not live, or live but not yet seen healthy."""
+    found = []
+    if missing:  # first: a roll would refuse
+        what = f"the inventory asks for other files than are staged: {by_service(missing)}"
+        found.append(Cause(what, "fab plan; then make deploy", "full"))
+    stale = {key: step for key, step in steps.items() if step.kind != "confirm"}
+    if stale:
+        why = next((step.why[0] for step in stale.values() if step.why), "")
+        what = f"staged and not live: {by_service(stale)}{f' ({why})' if why else ''}"
+        roll = last_roll(seen.machines.values())
+        if roll and not roll.over:
+            what += f"; a roll is under way, or was interrupted ({roll.by})"
+        found.append(Cause(what, "fab roll", "full"))
+    elif steps:
+        what = f"live, and not yet seen healthy by a roll: {by_service(steps)}"
+        found.append(Cause(what, "fab roll", "full"))
+    return found
+
+
+def alarms(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note the alarms of the last hour, one per cause, the newest first. If an alarm is over on
+    some machines only, the note names the machines on which it still holds.
+    """
+    causes: dict[str, list[tuple[AlarmSeen, str]]] = {}
+    for name in cluster.nodes:
+        machine = seen.machines.get(name)
+        for alarm in machine.alarms if machine else ():
+            if seen.at - alarm.at < TOLD:
+                causes.setdefault(alarm.cause, []).append((alarm, name))
+    found = []
+    for cause, there in causes.items():
+        there = [of for of in there if not of[0].over] or there
+        last, host = max(there, key=lambda of: of[0].at)
+        ago = _ago(max(0.0, seen.at - last.at))
+        over = " is over" if last.over else ""
+        what = f"alarm {cause} on {listed(name for _, name in there)}{over}, {ago}: "
+        text = last.sentence if len(last.sentence) <= SHOWN else f"{last.sentence[: SHOWN - 1]}…"
+        of = f"-u {last.unit}" if last.unit else "-t standfast"
+        where = f"journalctl -p crit {of} on {host}"
+        found.append((last.at, Cause(what + text, where, "full")))
+    return [cause for _, cause in sorted(found, key=lambda of: -of[0])]
+
+
+def _ago(seconds: float) -> str:
+    return f"{seconds:.0f} s ago" if seconds < 120 else f"{seconds / 60:.0f} min ago"
+
+
+def by_service(keys: Iterable[tuple[str, str]]) -> str:
+    """Format (host, service) pairs: "kafka on kafka1 and kafka2, probe on kafka1"."""
+    hosts: dict[str, list[str]] = {}
+    for host, service in keys:
+        hosts.setdefault(service, []).append(host)
+    return ", ".join(f"{service} on {listed(names)}" for service, names in hosts.items())

@@ -1,0 +1,239 @@
+"""A cluster at a glance: what was seen of each host, group and roll, as `fab status` shows it.
+
+Pure. What could not be seen is None, never a number.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.health.machines import nearly_full
+from standfastctl.cluster.model import Cluster, Host, Node, Script
+from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
+from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.settings import disk
+from standfastctl.cluster.settings.values import demand
+
+PROMISED, WRITTEN = "promised", "written in the last day"
+ENDS = ("end", "stopped")
+DEAD_LETTERS = re.compile(r"(\d+) dead letters")  # in a collector's own line
+
+
+@dataclass(frozen=True)
+class Process:
+    """A service's process. `state` is systemd's (active, failed …), or "" if it is not installed.
+    `uptime` is in seconds, or None if it does not run. `restarts` counts systemd's since the last
+    manual start. `stale` means it does not run the staged set. `said` is its status line.
+    """
+
+    unit: str
+    state: str
+    uptime: float | None
+    restarts: int
+    stale: bool
+    said: str = ""
+
+
+@dataclass(frozen=True)
+class Disk:
+    """A broker's disk, in bytes. `bytes_per_day` is the greater of the promised and the written
+    rate; `rate` says which. `days_left` is the time until the disk is full, or None if retention
+    deletes soon enough.
+    """
+
+    size: int
+    free: int
+    bytes_per_day: float
+    rate: str
+    days_left: float | None
+
+    @property
+    def soon(self) -> bool:
+        """Whether the disk will be full within a day, or is nearly full now."""
+        within = self.days_left is not None and self.days_left < 1
+        return within or nearly_full(self.free, self.size)
+
+
+@dataclass(frozen=True)
+class HostView:
+    """A machine's column in `fab status`. The fields after `broker` are set for hosts alone."""
+
+    address: str
+    unasked: str  # why the machine did not answer over SSH; "" if it did
+    zookeeper: str | None  # "leader", "follower", "" (serves nobody); None: no answer, or no voter
+    voter: bool = True
+    broker: bool = False
+    registered: bool | None = None
+    controller: bool | None = None
+    leads: int | None = None  # partitions
+    in_sync: int | None = None  # how many of the `hosted` replicas are in sync
+    hosted: int | None = None
+    disk: Disk | None = None
+    processes: Mapping[str, Process] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Lag:
+    """How far a consumer group is behind.
+
+    `records` is None if the lag is unknown. Then `complaint` says why, or else the group is a
+    script that keeps its offsets outside Kafka.
+    """
+
+    records: int | None
+    seconds: float | None  # since the oldest of these records was stored
+    partitions: int = 0  # partitions left out of `records`, since their end offset is unknown
+    complaint: str = ""
+    dead_letters: int = 0  # put aside by its running processes since their start
+
+
+@dataclass(frozen=True)
+class LastRoll:
+    """What the hosts' journals say of the last roll: its last entry, and whether it is over."""
+
+    roll: str
+    at: float
+    by: str
+    event: str
+    sentence: str
+    over: bool
+
+
+@dataclass(frozen=True)
+class Overview:
+    """The whole overview: hosts and consumer groups by name, and the last roll."""
+
+    hosts: Mapping[str, HostView]
+    groups: Mapping[str, Lag]
+    last_roll: LastRoll | None
+
+
+def overview(
+    cluster: Cluster, seen: Snapshot, steps: Mapping[tuple[str, str], Due] | None = None
+) -> Overview:
+    """Build the overview from a snapshot. `steps` is what a roll has to do."""
+    stale = {key for key, step in (steps or {}).items() if step.kind != "confirm"}
+    return Overview(
+        {name: _host(cluster, node, seen, stale) for name, node in cluster.nodes.items()},
+        {name: lag(cluster, name, seen) for name in cluster.consumers},
+        last_roll(seen.machines.values()),
+    )
+
+
+def _host(cluster: Cluster, node: Node, seen: Snapshot, stale: set[tuple[str, str]]) -> HostView:
+    name, machine = node.name, seen.machines.get(node.name)
+    state = None if seen.voter(name).complaint else seen.voter(name).state
+    processes = {}
+    if machine is not None:
+        processes = {
+            service: process(machine, unit, (name, service) in stale)
+            for service, unit in cluster.units(name).items()
+        }
+    unasked = seen.silence(name)
+    if not isinstance(node, Host):
+        return HostView(node.address, unasked, state, processes=processes)
+    number, known = node.broker_id, not seen.registry.complaint
+    partitions = [p for t in seen.topics.topics.values() for p in t.partitions]
+    hosted, asked = [p for p in partitions if number in p.replicas], not seen.topics.complaint
+    return HostView(
+        node.address,
+        unasked,
+        state,
+        voter=name in cluster.voters,
+        broker=True,
+        registered=number in seen.registry.brokers if known else None,
+        controller=number == seen.registry.controller if known else None,
+        leads=sum(p.leader == number for p in partitions) if asked else None,
+        in_sync=sum(number not in p.behind for p in hosted) if asked else None,
+        hosted=len(hosted) if asked else None,
+        disk=disk_view(cluster, machine) if machine else None,
+        processes=processes,
+    )
+
+
+def process(machine: MachineSeen, unit: str, stale: bool = False) -> Process:
+    """Describe a unit's process from what systemd reported."""
+    shown = machine.units.get(unit, {})
+    state = shown.get("ActiveState", "") if shown.get("LoadState") == "loaded" else ""
+    began = shown.get("ActiveEnterTimestampMonotonic", "")
+    uptime = None
+    if state == "active" and began.isdigit():
+        uptime = max(0.0, machine.monotonic - int(began) / 1e6)
+    restarts = shown.get("NRestarts", "")
+    often, said = int(restarts) if restarts.isdigit() else 0, shown.get("StatusText", "")
+    return Process(unit, state, uptime, often, stale, said if uptime is not None else "")
+
+
+def disk_view(cluster: Cluster, machine: MachineSeen) -> Disk | None:
+    """Describe a machine's broker disk; None if it has none."""
+    here = machine.disks.get(DATA)
+    if here is None:
+        return None
+    wanted = demand(cluster)
+    rate = max(wanted.per_day, here.recent)
+    # If all retained days fit, retention deletes before the disk is full.
+    fits = here.free + here.used >= rate * wanted.days
+    left = math.inf if fits else disk.days_left(here.free, rate)
+    return Disk(
+        here.size,
+        here.free,
+        rate,
+        WRITTEN if here.recent > wanted.per_day else PROMISED,
+        None if left == math.inf else left,
+    )
+
+
+def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
+    """Return the lag of the consumer `name`."""
+    group = seen.group(name)
+    if group.complaint:
+        return Lag(None, None, complaint=group.complaint)
+    consumer, topics = cluster.consumers[name], cluster.consumers[name].topics
+    if not any(seen.ends.get(topic) for topic in topics):
+        return Lag(None, None, complaint="how long its topics are is unknown")
+    records = unknown = 0
+    for topic in topics:
+        ends, there = seen.ends.get(topic, {}), seen.topics.topics.get(topic)
+        for partition, end in ends.items():
+            # Without a committed offset, a group begins at the log's start (auto.offset.reset).
+            records += max(0, end - group.committed.get(topic, {}).get(partition, 0))
+        unknown += max(0, len(there.partitions) - len(ends)) if there else 0
+    if records and isinstance(consumer, Script) and not any(group.committed.values()):
+        return Lag(None, None)
+    seconds = None if group.waiting is None else max(0.0, seen.at - group.waiting)
+    unit = f"consumer-{name}.service"
+    ours = name in cluster.collectors
+    said = [process(machine, unit).said for machine in seen.machines.values()] if ours else []
+    dead = sum(int(found[1]) for line in said if (found := DEAD_LETTERS.search(line)))
+    return Lag(records, 0.0 if not records else seconds, unknown, dead_letters=dead)
+
+
+def last_roll(machines: Iterable[MachineSeen]) -> LastRoll | None:
+    """Return the latest roll in the machines' journals, or None. Skip malformed entries."""
+    entries: list[Mapping[str, Any]] = [
+        entry
+        for machine in machines
+        for entry in machine.journal
+        if isinstance(entry.get("at"), int | float) and entry.get("roll")
+    ]
+    if not entries:
+        return None
+    newest = max(entries, key=lambda e: e["at"])["roll"]
+    mine: Sequence[Mapping[str, Any]] = sorted(
+        (e for e in entries if e["roll"] == newest), key=lambda e: e["at"]
+    )
+    # A host that was away when the roll ended has no entry for the end.
+    final = next((e for e in reversed(mine) if e.get("event") in ENDS), mine[-1])
+    return LastRoll(
+        str(newest),
+        float(final["at"]),
+        str(final.get("by", "")),
+        str(final.get("event", "")),
+        str(final.get("sentence", "")),
+        final.get("event") in ENDS,
+    )

@@ -1,0 +1,118 @@
+"""One word for how a cluster is, why, and what to do next.
+
+    full        everything that there should be is there, and what is written is stored
+    degraded    everything can be written, as far as is known; but one more machine may not die, or
+                a consumer does not store it
+    last stand  the only copy that lives takes writes alone, min ISR lowered to 1
+    down        something cannot be written
+
+Pure. Missing data never yields "full". Where no fault was seen but something could not be asked,
+the verdict is `unknown`: its headline says so, and its state, for programs, is "degraded". A stale
+process, or a consumer that is down while others take over, is reported but costs nothing.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.status import authority
+from standfastctl.cluster.status.causes import causes, certificates, unasked
+from standfastctl.cluster.status.explain import (
+    Cause,
+    Explain,
+    Missing,
+    State,
+    Steps,
+    open_ports,
+    serves,
+    unreached,
+)
+from standfastctl.cluster.status.notes import notes
+from standfastctl.cluster.status.stored import consumers
+from standfastctl.cluster.status.unseen import undecided, unseen
+from standfastctl.cluster.status.writes import Writes
+from standfastctl.cluster.words import listed
+
+KAFKA = ("kafka", "kafka.service")
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """`sentence` is what the state means here; `causes` have the most urgent first."""
+
+    state: State
+    sentence: str
+    causes: tuple[Cause, ...] = ()
+    unknown: bool = False
+
+    @property
+    def headline(self) -> str:
+        """The state and its sentence."""
+        return f"{'unknown' if self.unknown else self.state}: {self.sentence}"
+
+    @property
+    def next(self) -> str:
+        """The next thing to do; "" where there is nothing."""
+        return self.causes[0].do if self.causes else ""
+
+    @property
+    def line(self) -> str:
+        """All in one line: the verdict, the first cause and what to do about it."""
+        if not self.causes:
+            return self.headline
+        first = self.causes[0]
+        but = ", but " if self.state == "full" else "; "
+        return f"{self.headline}{but}{first.what}; next: {first.do}"
+
+
+def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) -> Verdict:
+    """Judge a snapshot. `steps` is what a roll has to do (cluster.roll.due), and `missing` what a
+    deploy has to stage. Both are empty if they are unknown.
+    """
+    explain, writes = Explain(cluster, seen, steps), Writes(cluster, seen)
+    deployed = seen.machines.keys() - set(explain.bare)
+    if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):
+        what = f"nothing of Standfast is on {listed(explain.bare)}"
+        return Verdict("down", "nothing was deployed here", (Cause(what, "make deploy", "down"),))
+    if undecided(seen, explain.gone):
+        return Verdict("degraded", "not everything answered in time", (*unseen(seen),), True)
+    running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
+    locked_out = certificates(seen) or authority.causes(cluster, seen)
+    if running and not serves(seen) and not seen.by and not locked_out:
+        what = f"{unreached(cluster)}, though Kafka runs on {listed(running)}"
+        do = f"{open_ports(cluster)}, or make deploy: then a machine is asked over SSH"
+        word = "whether anything can be written, nobody could say"
+        return Verdict("degraded", word, (Cause(what, do),), True)
+    lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)
+    stored = sorted((c for of in read.values() for c in of), key=lambda c: c.state == "full")
+    found = (*lost, *stored, *notes(cluster, seen, explain, missing), *authority.notes(cluster))
+    if all(b.complaint for b in seen.brokers.values()):
+        return Verdict("down", "nothing can be written: no broker answers", found)
+    if writes.stopped:
+        rest = f"; {writes.alone} takes the rest alone" if writes.alone and writes.lowered else ""
+        return Verdict("down", f"{writes.stopped}{rest}", found)
+    if ends := [cause.what for cause in lost if cause.state == "down"]:
+        return Verdict("down", ends[0], found)
+    # The first line must not suggest that records are stored while a consumer lags.
+    late = [name for name, of in read.items() if any(cause.state != "full" for cause in of)]
+    behind = f"{listed(late)} {'do' if len(late) > 1 else 'does'} not keep up" if late else ""
+    if writes.stand:
+        word = f"{writes.stand}; {behind}" if late else writes.stand
+        return Verdict("last stand", word, found)
+    word = "everything can be written"
+    if not writes.known:
+        word = "whether everything can be written, nobody could say"
+    elif not explain.led:
+        word = f"{word} by who writes already"
+    word = f"{word}, but {behind}" if late else word
+    if lost and not late and lost == unasked(cluster, seen, writes, explain):
+        word = f"no fault was seen, but not everything could be asked; {word}"
+        return Verdict("degraded", word, (*unseen(seen), *found), True)
+    if lost or not writes.known:
+        return Verdict("degraded", f"one more machine may not die; {word}", found)
+    if late:
+        return Verdict("degraded", word, found)
+    good = "all replicas are in sync, all of ZooKeeper's voters follow its leader"
+    return Verdict("full", good, found)

@@ -1,0 +1,51 @@
+"""The cluster between two steps of `fab move-voter`, with other voters than the inventory's."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from standfastctl.cluster.model import Cluster, Witness
+from standfastctl.cluster.voters.steps import Voters
+
+
+def voters_of(cluster: Cluster) -> Voters:
+    """The inventory's voters."""
+    return frozenset((v.zookeeper_id, v.address) for v in cluster.voters.values())
+
+
+def with_voters(
+    cluster: Cluster, voters: Voters, names: Mapping[str, str], leaving: Iterable[str] = ()
+) -> Cluster:
+    """Return `cluster` with exactly these voters. A voter that the inventory no longer names
+    becomes a witness; `names` has such machines' names by address. `leaving` has the addresses of
+    former voters that are not stopped yet.
+    """
+    numbers = {address: number for number, address in voters}
+    hosts = {
+        name: replace(host, zookeeper_id=numbers.pop(host.address, 0))
+        for name, host in cluster.hosts.items()
+    }
+    witnesses = {
+        name: replace(witness, zookeeper_id=numbers.pop(witness.address))
+        for name, witness in cluster.witnesses.items()
+        if witness.address in numbers
+    }
+    for address, number in sorted(numbers.items(), key=lambda voter: voter[1]):
+        name = names.get(address, address)
+        name = address if name in cluster.machines else name
+        witnesses[name] = Witness(name, address, number)
+    return replace(cluster, hosts=hosts, witnesses=witnesses, leaving=tuple(sorted(leaving)))
+
+
+def told(voters: Voters, names: Mapping[str, str], leaving: Iterable[str] = ()) -> str:
+    """The arguments of with_voters as one text, for a deploy in a process of its own."""
+    return json.dumps({"voters": sorted(voters), "names": dict(names), "leaving": list(leaving)})
+
+
+def read(cluster: Cluster, text: str) -> Cluster:
+    """Return `cluster` with the voters in a text that `told` made."""
+    found = json.loads(text)
+    voters = frozenset((n, at) for n, at in found["voters"])
+    return with_voters(cluster, voters, found["names"], found["leaving"])

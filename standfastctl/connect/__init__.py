@@ -1,0 +1,60 @@
+"""The controller's one door: which inventory, and every connection to its hosts and its cluster.
+
+Every command begins with `begin()`: it loads the inventory that INVENTORY names, says on its first
+line what it acts on, and enters the lab's network where the hosts are a lab's.
+"""
+
+from standfastctl.connect.inventory import VOTERS, WITHOUT, begin, cluster, die, moving
+from standfastctl.connect.servers import (
+    admin,
+    consumer,
+    measure,
+    producer,
+    registry,
+    topic_log,
+    zookeeper_answer,
+)
+from standfastctl.connect.ssh import (
+    CONNECT_SECONDS,
+    anew,
+    answered_since,
+    each,
+    ended,
+    read_ssh_anew,
+    ready,
+    run,
+    session,
+    ssh_files,
+    sudo_refused,
+    way,
+)
+from standfastctl.paths import PROJECT as ROOT
+
+__all__ = [
+    "CONNECT_SECONDS",
+    "ROOT",
+    "VOTERS",
+    "WITHOUT",
+    "admin",
+    "anew",
+    "answered_since",
+    "begin",
+    "cluster",
+    "consumer",
+    "die",
+    "each",
+    "ended",
+    "measure",
+    "moving",
+    "producer",
+    "read_ssh_anew",
+    "ready",
+    "registry",
+    "run",
+    "session",
+    "ssh_files",
+    "sudo_refused",
+    "topic_log",
+    "way",
+    "zookeeper_answer",
+]

@@ -1,0 +1,42 @@
+"""ALLOW=retention:trades,peer:10.0.1.7: the operator's consent to changes that delete records or
+shut out a live peer (cluster/plan/consent.py). The deploys that a task starts inherit it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from collections.abc import Iterable
+
+from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.connect.inventory import WITHOUT
+
+ALLOW = "ALLOW"
+RETRY = "STANDFAST_RETRY"  # set for a task's deploys: the command that repeats the task
+
+
+def allowed() -> frozenset[str]:
+    """The names in ALLOW."""
+    return frozenset(re.findall(r"[^\s,]+", os.environ.get(ALLOW, "")))
+
+
+def command(names: Iterable[str], again: str = "") -> str:
+    """Return the shell line that runs `again`, with consent to `names` too. By default it deploys,
+    or repeats the task that deploys.
+    """
+    values = {name: os.environ.get(name, "") for name in ("INVENTORY", WITHOUT)}
+    values[ALLOW] = ",".join(sorted({*allowed(), *names}))
+    settings = [f"{name}={shlex.quote(value)}" for name, value in values.items() if value]
+    return " ".join([*settings, again or os.environ.get(RETRY) or "make deploy"])
+
+
+def missing(changes: Iterable[Refusal], again: str = "") -> str:
+    """Return indented lines on the changes that ALLOW does not name, and last the command that
+    allows them; "" if it names all.
+    """
+    found = [one for one in changes if one.allow not in allowed()]
+    if not found:
+        return ""
+    last = f"if you mean it (--yes does not say so): {command([one.allow for one in found], again)}"
+    return "".join(f"\n  {line}" for line in (*found, last))

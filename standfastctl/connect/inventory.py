@@ -1,0 +1,143 @@
+"""The inventory in hand: which cluster a command acts on, and the network that its hosts are in."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+from dataclasses import asdict, replace
+from functools import cache
+from pathlib import Path
+from typing import NoReturn
+
+from standfast import clients, textfile
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.model import Cluster, Securing
+from standfastctl.cluster.problems import InventoryError, no_such
+from standfastctl.cluster.secure import stages
+from standfastctl.cluster.security.identities import CLUSTER, operator
+from standfastctl.cluster.voters import between
+from standfastctl.connect import quick
+from standfastctl.lab.machine import LabError, enter
+from standfastctl.paths import HOME
+
+WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
+# Set for the deploys of `fab move-voter`: the voters between two of its steps.
+VOTERS = "STANDFAST_VOTERS"
+SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure`
+NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` last deployed
+
+
+def die(message: str, code: int = 1) -> NoReturn:
+    """Print `message` on stderr and exit. By convention `code` is 1 for a failure, and 2 for wrong
+    usage.
+    """
+    for line in message.splitlines():
+        print(f"standfast: {line}", file=sys.stderr)
+    sys.exit(code)
+
+
+@cache
+def cluster() -> Cluster:
+    """The cluster that INVENTORY names (default: the lab), without the machines that WITHOUT names.
+
+    Call it only where a process begins, and in pyinfra's roles and pytest's checks, which cannot be
+    passed a cluster. All other code takes the cluster as a parameter. If the file has problems,
+    this prints them all and exits with 2.
+    """
+    path = Path(os.environ.get("INVENTORY") or HOME / "inventory" / "lab.yml")
+    try:
+        found = load(path)
+    except InventoryError as error:
+        die(str(error), code=2)
+    away = frozenset(re.split(r"[\s,]+", os.environ.get(WITHOUT, "").strip(" ,"))) - {""}
+    for name in sorted(away - found.machines.keys()):
+        die(f"without {name}: no such machine{no_such(name, found.machines)}", code=2)
+    if not found.nodes.keys() - away:
+        die("without all machines nothing is left", code=2)
+    found = at_its_stage(replace(found, without=away))
+    return between.read(found, os.environ[VOTERS]) if moving() else found
+
+
+def at_its_stage(of: Cluster) -> Cluster:
+    """Return the cluster at the stage that `fab secure` noted, which every command acts on."""
+    if not of.security or not (path := of.security.authority / NOTE).exists():
+        return of
+    try:
+        return stages.at(of, stages.read(json.loads(path.read_text("utf-8"))))
+    except (OSError, KeyError, TypeError, ValueError) as error:
+        die(f"{path} cannot be read ({error}): remove it; fab secure --dry asks the machines")
+
+
+def note(of: Cluster, move: Securing | None) -> None:
+    """Note the stage of an inventory's cluster, None for no move. Raises OSError."""
+    assert of.security
+    if move:
+        textfile.write(of.security.authority / NOTE, json.dumps(asdict(move)))
+    else:
+        (of.security.authority / NOTE).unlink(missing_ok=True)
+
+
+def become_operator(of: Cluster) -> None:
+    """Ask the servers as the operator from now on, in this process and in those that it starts.
+    Raises OSError.
+    """
+    os.environ[clients.IDENTITY] = ""
+    if of.security:
+        from standfastctl.connect import (
+            authority,  # it loads cryptography, which nothing else here needs
+        )
+
+        own = authority.operator(of)
+        os.environ[clients.IDENTITY] = str(own) if of.tls else ""
+
+
+def _without_authority(of: Cluster, folder: Path) -> None:
+    """Go on with SSH alone: only the machines know whether the folder is lost or not made yet. A
+    first deploy puts the operator's identity where this process will look for it.
+    """
+    from standfastctl.connect import authority
+
+    print(f"standfast: {authority.missing(folder)}", file=sys.stderr, flush=True)
+    os.environ[clients.IDENTITY] = str(folder / operator(of).name) if of.tls else ""
+
+
+def moving() -> bool:
+    """Whether this is a step of `fab move-voter`."""
+    return VOTERS in os.environ
+
+
+@cache
+def begin(doing: str) -> Cluster:
+    """Begin a command: load the inventory, print what it acts on, and enter a lab's network.
+
+    `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
+    operator's identity cannot be made, or a machine that --without names can be reached. It never
+    makes an authority.
+    """
+    quick.start()
+    found = cluster()
+    shown = os.path.relpath(found.path)
+    names = " ".join(name for name in found.machines if name not in found.without)
+    away = f", without {' '.join(sorted(found.without))}" if found.without else ""
+    away += f", at {stages.named(found.stage)}" if found.securing else ""
+    print(f"standfast: {doing} {found.name} ({shown}): {names}{away}", file=sys.stderr, flush=True)
+    try:
+        if found.security and not (found.security.authority / f"{CLUSTER}.crt").exists():
+            _without_authority(found, found.security.authority)
+        else:
+            become_operator(found)
+    except OSError as error:
+        die(f"{shown}: security.authority: {error}")
+    if found.lab:
+        try:
+            enter(found.lab)
+        except LabError as error:
+            die(str(error))
+    if found.without:
+        from standfastctl.connect.ssh import answer  # late: connect.ssh imports this module
+
+        if there := answer(found, found.without):
+            die(f"{', '.join(there)} can be reached: --without is for a machine that is off")
+    return found

@@ -1,0 +1,279 @@
+"""Run commands on the machines over SSH. All callers share one open connection per machine."""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import re
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from standfast import deadlines
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import sshsettings
+from standfastctl.connect.inventory import die
+
+if TYPE_CHECKING:
+    from fabric import Connection, Result
+    from paramiko import Channel, SSHClient, Transport
+    from pyinfra.api.host import Host
+
+CONNECT_SECONDS = round(deadlines.CONNECT)
+# Silence paramiko's tracebacks about machines that hang: the errors here say it better.
+logging.getLogger("paramiko").addHandler(logging.NullHandler())
+logging.getLogger("paramiko").propagate = False
+T = TypeVar("T")
+# SSH's settings, cached by their inputs: they are read once, though many threads ask at once.
+_files: dict[object, sshsettings.Files] = {}
+_reading = threading.Lock()
+# pyinfra's connections, by machine. A deploy's lock uses these instead of opening its own.
+lent: dict[str, Transport] = {}
+
+
+def ssh_files(cluster: Cluster) -> sshsettings.Files:
+    """Return the SSH settings files that all tools use for the machines of `cluster`. Exit with 2
+    and a sentence if ssh cannot read the settings.
+    """
+    with _reading:
+        if (key := _inputs(cluster)) not in _files:
+            folder = Path(tempfile.mkdtemp(prefix="standfast-ssh-"))
+            atexit.register(shutil.rmtree, folder, ignore_errors=True)
+            try:
+                _files[key] = sshsettings.write(cluster, folder)
+            except OSError as error:
+                die(f"{cluster.path}: {error}", code=2)
+        return _files[key]
+
+
+def _inputs(cluster: Cluster) -> object:
+    return cluster.ssh, tuple((name, one.address) for name, one in cluster.machines.items())
+
+
+def read_ssh_anew() -> None:
+    """Have SSH's settings read once more: a host's key was renewed."""
+    with _reading:
+        _files.clear()
+
+
+def ready(cluster: Cluster, host: Host) -> None:
+    """Prepare pyinfra's connection for a deploy. Raises DeployError if `sudo -n` fails: pyinfra
+    would otherwise ask the user for a password, once per machine.
+    """
+    from pyinfra.api.exceptions import DeployError
+
+    client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
+    if transport := client.get_transport():
+        # It carries the lock, and is never reopened.
+        _at_once(host.name, transport.sock, deadlines.answering)
+    _, output, errors = client.exec_command("sudo -n true", timeout=2 * deadlines.answering())
+    if output.channel.recv_exit_status():
+        said = errors.read().decode(errors="replace").strip()
+        raise DeployError(f"{host.name}: {sudo_refused(cluster, said) or said}")
+
+
+def sudo_refused(cluster: Cluster, said: str) -> str:
+    """Return the remedy if `sudo -n` said that it wants a password; otherwise ""."""
+    if not re.search(r"^sudo\S*: .*(password|authentication)", said, re.M):
+        return ""
+    user = cluster.ssh.user
+    line = f"echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/standfast"
+    return f"{user} may not use sudo without a password; as root there: {line}"
+
+
+def _at_once(name: str, sock: Any, seconds: Callable[[], float]) -> None:
+    """Turn off Nagle's algorithm, which paramiko leaves on: a command takes 3 ms instead of 45. A
+    jump host's pipe is no socket, and is left alone.
+    """
+    if hasattr(sock, "setsockopt"):
+        deadlines.observe(name, sock)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # Data sent to a dead machine fails after `seconds`, instead of after minutes.
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, round(1000 * seconds()))
+
+
+def _made(cluster: Cluster, name: str) -> Connection:
+    """A connection to a machine, opened lazily, that refuses a host key it does not know."""
+    import paramiko
+    from fabric import Config, Connection
+
+    files = ssh_files(cluster)
+    connection = Connection(name, config=Config(runtime_ssh_path=str(files.plain)))
+    # fabric adds unknown keys by itself and never reads known_hosts (fabric issue 2071).
+    connection.client.load_host_keys(str(files.known_hosts))
+    connection.client.set_missing_host_key_policy(paramiko.RejectPolicy())
+    return connection
+
+
+def way(cluster: Cluster, name: str) -> tuple[str, int, bool]:
+    """Return SSH's route to a machine: address, port, and whether it uses a jump host."""
+    connection = _made(cluster, name)
+    return connection.host, connection.port, bool(connection.gateway)
+
+
+class _Kept:
+    """The open connection to one machine, where there is one; whoever finds it dead replaces it."""
+
+    def __init__(self) -> None:
+        self.opening = threading.Lock()
+        self.connection: Connection | None = None
+        self.answered = 0.0  # when its sshd last answered, time.monotonic()
+
+
+@cache
+def _kept(files: sshsettings.Files, name: str) -> _Kept:
+    return _Kept()
+
+
+def _connected(cluster: Cluster, name: str) -> Connection:
+    """Return the open connection to a machine, or a new one. An open connection is tested first,
+    since the machine may have been restarted meanwhile.
+    """
+    import paramiko
+
+    kept = _kept(ssh_files(cluster), name)
+    with kept.opening:
+        if kept.connection:
+            try:
+                # A dead machine ends this sooner: see _at_once.
+                began = time.monotonic()
+                kept.connection.transport.open_session(timeout=deadlines.answering()).close()
+                kept.answered = time.monotonic()
+                if kept.connection.gateway:  # no socket of ours leads there
+                    deadlines.note(name, kept.answered - began)
+                return kept.connection
+            except (OSError, EOFError, AttributeError, paramiko.SSHException):
+                kept.connection.close()
+                kept.connection = None
+        kept.connection = _opened(cluster, name)
+        kept.answered = time.monotonic()
+        return kept.connection
+
+
+def _opened(cluster: Cluster, name: str) -> Connection:
+    """Log in to a machine. paramiko has one timeout for a dead machine and for a busy sshd, so the
+    socket is connected here.
+    """
+    connection = _made(cluster, name)
+    with ExitStack() as unless_open:
+        if not connection.gateway:
+            place = connection.host, connection.port
+            sock = socket.create_connection(place, deadlines.connecting())
+            connection.connect_kwargs["sock"] = unless_open.enter_context(sock)
+            _at_once(name, sock, deadlines.connecting)
+        # A frozen host accepts connections, but never answers on them.
+        connection.connect_timeout = seconds = deadlines.answering()
+        connection.connect_kwargs.update(banner_timeout=seconds, auth_timeout=seconds)
+        connection.open()
+        unless_open.pop_all()
+    connection.transport.set_keepalive(600)  # finds a machine that died under an audit
+    return connection
+
+
+def answered_since(cluster: Cluster, name: str, when: float) -> bool:
+    """Whether a machine's sshd has answered since `when`, a time.monotonic()."""
+    files = _files.get(_inputs(cluster))
+    return files is not None and _kept(files, name).answered >= when
+
+
+def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
+    """Return the machines that answer at any port, if only with a refusal."""
+    from standfast.servers import questions
+
+    def reached(name: str) -> bool:
+        host, port, through = way(cluster, name)
+        address, ports = cluster.machines[name].address, cluster.ports
+        places = [f"{host}:{port}", f"{address}:{ports.zookeeper}", f"{address}:{ports.kafka}"]
+        if questions.machines_that_answer(places, deadlines.CONNECT):
+            return True
+        return through and bool(run(cluster, name, "echo yes"))
+
+    return [name for name, found in each(sorted(names), reached).items() if found is True]
+
+
+def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
+    """Run `command` as root on the machine `name`, and return its output. Raises OSError with one
+    sentence if it fails or takes longer than `seconds`.
+    """
+    result = ended(cluster, name, command, seconds)
+    if result.exited == -1:  # paramiko's word for no exit code
+        raise OSError(f"{name}: the connection was lost, or the command was killed: try again")
+    if result.exited:
+        shown = command if len(command) < 200 else f"{command[:60]}…"
+        raise OSError(f"{name}: `{shown}` ended with {result.exited}: {result.stderr.strip()}")
+    return str(result.stdout)
+
+
+def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Result:
+    """Run `command` as root on the machine `name`; return `exited`, `stdout` and `stderr`. Raises
+    OSError with one sentence if it cannot be run, or takes longer than `seconds`.
+    """
+    try:
+        # in_stream: fabric would hand this process's own input to the remote command.
+        connection = _connected(cluster, name)
+        seconds = deadlines.stretched(seconds)
+        result = connection.run(
+            f"sudo -n {command}", hide=True, warn=True, timeout=seconds, in_stream=False
+        )
+    except Exception as error:  # fabric, paramiko and socket raise each their own
+        why = next(iter(str(error).strip().splitlines()), type(error).__name__)
+        raise OSError(f"{name}: cannot be asked over SSH: {why}") from error
+    if refused := sudo_refused(cluster, result.stderr):
+        raise OSError(f"{name}: {refused}")
+    return result
+
+
+def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
+    """Run `command` on the machine `name`, as root, over a new connection. That proves that the
+    firewall lets one in. Raises OSError with one sentence.
+    """
+    # ssh's ConnectTimeout covers the key exchange too.
+    alone = ["-o", "ControlPath=none", "-o", f"ConnectTimeout={deadlines.answering():.0f}"]
+    seconds = round(deadlines.stretched(seconds, 2 * deadlines.TRIPS), 1)
+    ssh = ["ssh", "-T", "-F", str(ssh_files(cluster).openssh), *alone, name, f"sudo -n {command}"]
+    try:
+        done = subprocess.run(
+            ssh, capture_output=True, text=True, timeout=seconds, stdin=subprocess.DEVNULL
+        )
+    except subprocess.TimeoutExpired:
+        raise OSError(f"{name}: a new connection did not answer within {seconds:g} s") from None
+    if done.returncode:
+        said = (done.stderr.strip().splitlines() or [f"ended with {done.returncode}"])[-1]
+        raise OSError(f"{name}: over a new connection: {said}")
+
+
+def session(cluster: Cluster, name: str) -> Channel:
+    """Open a bare session on the machine `name`, for a long-lived command. Raises OSError."""
+    import paramiko
+
+    try:
+        transport = lent.get(name) or _connected(cluster, name).transport
+        channel: Channel = transport.open_session(timeout=deadlines.answering())
+    except (OSError, EOFError, paramiko.SSHException) as error:
+        raise OSError(f"{name}: cannot be asked over SSH: {error}") from error
+    return channel
+
+
+def each(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T | OSError]:
+    """Call `work(name)` for all machines at once. Return each machine's result, or the OSError that
+    its call raised.
+    """
+
+    def guarded(name: str) -> T | OSError:
+        try:
+            return work(name)
+        except OSError as error:
+            return error
+
+    names = list(names)
+    with ThreadPoolExecutor(max_workers=max(1, len(names))) as pool:
+        return dict(zip(names, pool.map(guarded, names), strict=True))

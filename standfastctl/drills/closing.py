@@ -1,0 +1,97 @@
+"""The demo's last words: one table, and what to try next."""
+
+from __future__ import annotations
+
+import math
+import os
+
+from rich.console import Group, RenderableType
+from rich.table import Table
+from rich.text import Text
+
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills.result import Result
+from standfastctl.paths import PROJECT
+
+KINDS = {"sqlite": "SQLite on each host", "postgresql": "PostgreSQL"}
+
+
+# Seconds without an acknowledgement that are aimed at.
+TARGETS = {
+    "consumer's kill -9": 3.0,
+    "broker's kill -9 (the controller)": 1.5,
+    "machine's silent death (the controller)": 8.0,
+    "second machine's silent death": 9.0,
+    "all three powered on again, after sshd answers": 30.0,
+}
+
+
+def closing_table(result: Result, verified: bool) -> Table:
+    """What became of the stream."""
+    table = Table(title="What became of every record", title_style="bold", show_header=False)
+    table.add_column(overflow="fold")
+    table.add_column(justify="right", overflow="fold")
+    table.add_row("sent", f"{result.sent:,}")
+    table.add_row("acknowledged", f"{result.acknowledged:,}")
+    for name, sink in result.sinks.items():
+        table.add_row(f"stored by {name} ({KINDS.get(sink.kind, sink.kind)})", f"{sink.stored:,}")
+    table.add_row("missing", _count(result.missing))
+    table.add_row("twice", _count(result.twice))
+    table.add_row("verification", Text("passed", "green") if verified else Text("failed", "red"))
+    return table
+
+
+def missed(result: Result) -> list[str]:
+    """The rungs whose pause was longer than its target."""
+    return [f.name for f in result.faults if f.acknowledged.worst > TARGETS.get(f.name, math.inf)]
+
+
+def ladder_table(result: Result) -> Table:
+    """What each rung cost, in seconds: of acknowledgements, in the partition that waited longest,
+    with its target; and of the sink that stood still the longest.
+    """
+    table = Table(title="The ladder, in seconds", title_style="bold")
+    table.add_column("what happened", overflow="fold")
+    table.add_column("no acknowledgement", justify="right")
+    table.add_column("target", justify="right")
+    table.add_column("nothing stored", justify="right")
+    for fault in result.faults:
+        paused, target = fault.acknowledged.worst, TARGETS.get(fault.name)
+        late = max((pause.worst for pause in fault.stored.values()), default=0.0)
+        table.add_row(
+            fault.name,
+            Text(f"{paused:.1f}", "yellow" if fault.name in missed(result) else ""),
+            "" if target is None else f"{target:g}",
+            f"{late:.1f}",
+        )
+    return table
+
+
+def _count(number: int) -> Text:
+    return Text(f"{number:,}", "bold red" if number else "bold green")
+
+
+def try_next(cluster: Cluster, page: str) -> RenderableType:
+    """Return three commands to try, ready to paste, and the address of the `page`."""
+    shown = os.path.relpath(cluster.path, PROJECT)
+    given = "" if shown == "inventory/lab.yml" else f"INVENTORY={shown} "
+    host = next(iter(cluster.hosts))
+    # Escape $KAFKA: the host's login shell defines it, the user's own shell does not.
+    who = " --command-config \\$KAFKA_CLIENT" if cluster.tls else ""
+    topics = f"'kafka-topics.sh --bootstrap-server \\$KAFKA{who} --describe --topic trades'"
+    commands = {
+        "every topic's leaders and in-sync replicas, asked on a host": (
+            f'{given}.venv/bin/python -m lab ssh {host} "bash -lc {topics}"'
+        ),
+        "the cluster's page, live in your browser": f"{given}.venv/bin/fab page --serve",
+        "check everything, as on a production cluster": f"{given}make verify",
+    }
+    lines = [Text("\nThe lab is up. Three things to try next:", "bold")]
+    for why, command in commands.items():
+        lines += [
+            Text(f"  {command}", "cyan", no_wrap=True, overflow="ignore"),
+            Text(f"      {why}", "dim"),
+        ]
+    lines += [Text(f"`{given}make lab-down` takes the lab away.", "dim")]
+    lines += [Text.assemble(("\nAll of it on one page: ", "bold"), (page, "cyan"))]
+    return Group(*lines)

@@ -1,0 +1,199 @@
+"""Every kind of fault by name: the function that does it, and what it may hit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from itertools import combinations, permutations
+
+from standfastctl.drills.faults import cuts, damage, disks, machines, memory, mistakes, processes
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.plan import Names, Planned
+
+Place = tuple[tuple[str, ...], str, str, float]  # target machines, unit, aim, gap in seconds
+AIMS = ("controller", "coordinator", "zookeeper leader")
+
+
+@dataclass(frozen=True)
+class Kind:
+    """A kind of fault. `light` ones may strike several hosts at the same moment.
+
+    `share`: how many of 200 faults are of this kind. `seconds`: how long one takes on the lab.
+    """
+
+    do: Callable[[Ground, Planned], None]
+    where: Callable[[Names], list[Place]]
+    share: float
+    seconds: float
+    light: bool = False
+
+
+# --- targets ---
+
+
+def _units(*services: str) -> Callable[[Names], list[Place]]:
+    def of(names: Names) -> list[Place]:
+        found: list[Place] = []
+        for service in services:
+            every = {
+                "collectors": names.collectors, "scripts": names.scripts, "aides": names.aides,
+            }  # fmt: skip
+            for unit in every.get(service, (service,)):
+                at = names.hosts
+                if unit == "zookeeper" or unit in names.witnessed:
+                    at += names.witnesses
+                found += [((host,), unit, "", 0.0) for host in at]
+        return found
+
+    return of
+
+
+def _hosts(
+    choose: Callable[[tuple[str, ...]], Iterable[tuple[str, ...]]], gap: float = 0.0
+) -> Callable[[Names], list[Place]]:
+    """Return a `where` function: a place for each tuple of hosts that `choose` yields."""
+    return lambda names: [(targets, "", "", gap) for targets in choose(names.hosts)]
+
+
+_each_host = _hosts(lambda hosts: combinations(hosts, 1))
+_pairs = _hosts(lambda hosts: combinations(hosts, 2))
+_ordered = _hosts(lambda hosts: permutations(hosts, 2))
+_each_order = _hosts(permutations)
+_all_in_turn = _hosts(permutations, gap=6.0)
+_all_together = _hosts(lambda hosts: [hosts])
+
+
+def _one(names: Names) -> list[Place]:
+    """Return a place for each host, and one for each of AIMS."""
+    aimed = zip(names.hosts, AIMS, strict=False)
+    return _each_host(names) + [((host,), "", aim, 0.0) for host, aim in aimed]
+
+
+def _in_turn(names: Names) -> list[Place]:
+    """Return each ordered pair of hosts, 6 s apart, and such a pair for each aim."""
+    pairs = list(permutations(names.hosts, 2))
+    found: list[Place] = [(pair, "", "", 6.0) for pair in pairs]
+    return found + [(pair, "", aim, 6.0) for pair, aim in zip(pairs, AIMS, strict=False)]
+
+
+def _two_at_once(names: Names) -> list[Place]:
+    """Return each pair at once, each ordered pair 1 s apart, and a pair for each aim."""
+    both = list(combinations(names.hosts, 2))
+    found: list[Place] = [(pair, "", "", 0.0) for pair in both]
+    found += [(pair, "", "", 1.0) for pair in permutations(names.hosts, 2)]
+    return found + [(pair, "", aim, 0.0) for pair, aim in zip(both, AIMS, strict=False)]
+
+
+def _all_at_once(names: Names) -> list[Place]:
+    """Return all hosts at once (six times, for an even draw), and in each order 1 s apart."""
+    return [(names.hosts, "", "", 0.0)] * 6 + [
+        (order, "", "", 1.0) for order in permutations(names.hosts)
+    ]
+
+
+def _damaged_first(names: Names) -> list[Place]:
+    return [((host, *(h for h in names.hosts if h != host)), "", "", 0.0) for host in names.hosts]
+
+
+def _witness(names: Names) -> list[Place]:
+    return [((name,), "", "", 0.0) for name in names.witnesses]
+
+
+def _near_witnesses(names: Names) -> list[Place]:
+    return _each_host(names) if names.witnesses else []
+
+
+def _database(names: Names) -> list[Place]:
+    return [((name,), "", "", 0.0) for name in names.databases[:1]]
+
+
+# --- the kinds: the function, where it strikes, how many of 200, seconds ---
+
+KILL, STOP, LOOP = processes.kill, processes.hang, processes.loop
+KINDS: dict[str, Kind] = {
+    "kill -9 of kafka": Kind(KILL, _units("kafka"), 6, 18),
+    "kill -9 of zookeeper": Kind(KILL, _units("zookeeper"), 5, 6),
+    "kill -9 of a collector": Kind(KILL, _units("collectors"), 26, 5, light=True),
+    "kill -9 of a script": Kind(KILL, _units("scripts"), 20, 4, light=True),
+    "kill -9 of an aide": Kind(KILL, _units("aides"), 36, 4, light=True),
+    "SIGSTOP of kafka": Kind(STOP, _units("kafka"), 1, 45),
+    "SIGSTOP of zookeeper": Kind(STOP, _units("zookeeper"), 1, 30),
+    "SIGSTOP of a collector": Kind(STOP, _units("collectors"), 8, 16, light=True),
+    "SIGSTOP of a script": Kind(STOP, _units("scripts"), 5, 16, light=True),
+    "SIGSTOP of an aide": Kind(STOP, _units("aides"), 7, 25, light=True),
+    "crash loop of kafka": Kind(LOOP, _units("kafka"), 1, 45),
+    "crash loop of zookeeper": Kind(LOOP, _units("zookeeper"), 1, 25),
+    "crash loop of a collector": Kind(LOOP, _units("collectors"), 6, 36, light=True),
+    "crash loop of a script": Kind(LOOP, _units("scripts"), 3, 24, light=True),
+    "crash loop of an aide": Kind(LOOP, _units("aides"), 4, 24, light=True),
+    "silent death": Kind(machines.silent_death, _one, 1, 35),
+    "silent deaths in turn": Kind(machines.silent_death, _in_turn, 5, 55),
+    "silent deaths at once": Kind(machines.silent_death, _two_at_once, 5, 45),
+    "silent deaths of all in turn": Kind(machines.silent_death, _all_in_turn, 0.5, 80),
+    "silent deaths of all": Kind(machines.silent_death, _all_at_once, 0.5, 45),
+    "power cut": Kind(machines.power_cut, _one, 1, 35),
+    "power cuts in turn": Kind(machines.power_cut, _in_turn, 0.3, 55),
+    "power cuts at once": Kind(machines.power_cut, _two_at_once, 0.5, 45),
+    "power cut on all": Kind(machines.power_cut, _all_at_once, 5, 45),
+    "power cuts of all in turn": Kind(machines.power_cut, _all_in_turn, 0.5, 80),
+    "power off": Kind(machines.power_off, _one, 1, 45),
+    "power off of two": Kind(machines.power_off, _ordered, 0.3, 60),
+    "power off of all": Kind(machines.power_off, _all_together, 0.3, 70),
+    "reboot": Kind(machines.reboot, _one, 1, 35),
+    "reboots of all in turn": Kind(machines.reboot, _each_order, 0.3, 90),
+    "machine frozen": Kind(machines.freeze, _one, 1, 40),
+    "witness' silent death": Kind(machines.witness_death, _witness, 2, 12),
+    "cut between two hosts": Kind(cuts.pair, _pairs, 1, 20),
+    "cut one way": Kind(cuts.one_way, _ordered, 2, 20),
+    "cut from all others": Kind(cuts.alone, _each_host, 1, 25),
+    "cut from the witnesses": Kind(cuts.witnesses, _near_witnesses, 1, 12),
+    "cut from the clients": Kind(cuts.clients, _each_host, 1, 12),
+    "packets dropped": Kind(cuts.lossy, _each_host, 1, 15),
+    "disk full": Kind(disks.full, _each_host, 1, 35),
+    "disks full on all": Kind(disks.full_everywhere, _all_together, 0.5, 90),
+    "memory exhausted": Kind(memory.exhaust, _each_host, 1, 25),
+    "sink down": Kind(disks.sink_down, _database, 1, 15),
+    "sink slow": Kind(disks.sink_slow, _database, 1, 15),
+    "sink full": Kind(disks.sink_full, _database, 1, 20),
+    "a column that nobody fills": Kind(mistakes.column, _database, 1, 40),
+    "poison record": Kind(mistakes.poison, _each_host, 2, 12),
+    "clock behind": Kind(mistakes.clock, _each_host, 1, 40),
+    **{kind: Kind(damage.damaged, _each_host, 0.7, 40) for kind in damage.KINDS},
+    **{kind: Kind(damage.damaged, _each_host, 1, 40) for kind in damage.SECTORS},
+    "damage on every host and the power cut on all three": Kind(
+        damage.everywhere, _each_order, 1, 75
+    ),
+    **{
+        kind + damage.POWER: Kind(damage.with_power, _damaged_first, 0.25, 70)
+        for kind in damage.KINDS
+    },
+}
+NOT_HERE = {
+    "clock jumps under a running process": "the hosts of a lab share this machine's clock, which "
+    "cannot be set; what a start makes of a wrong one is drilled (clock behind)",
+    "slow links": "this kernel has no netem",
+}
+
+
+def places(kind: str, names: Names) -> list[Place]:
+    """Return the places where a kind of fault may strike: its row of the matrix."""
+    return KINDS[kind].where(names)
+
+
+def matrix(names: Names) -> list[Planned]:
+    """Every combination of a kind and what it may hit that exists."""
+    return [
+        Planned(kind, targets, unit, aim, gap)
+        for kind in KINDS
+        for targets, unit, aim, gap in places(kind, names)
+    ]
+
+
+def strike(it: Ground, planned: Planned) -> None:
+    """Do a fault, and return when all is well again. Raises one of ground.ILL."""
+    KINDS[planned.kind].do(it, planned)
+
+
+def counted(planned: Planned) -> int:
+    """Return how many faults `planned` counts as: one, or one a machine if they die in turn."""
+    return len(planned.targets) if planned.gap >= machines.SOON else 1

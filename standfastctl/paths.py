@@ -1,0 +1,13 @@
+"""Where Standfast's own files lie, and where the user's do. In a checkout both are its root."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+_PACKAGE = Path(__file__).resolve().parent
+INSTALLED = (_PACKAGE / "home").is_dir()
+# The shipped files: deploy.py, roles/, templates/, consumers/, tests/verify/. Never written to.
+HOME = _PACKAGE / "home" if INSTALLED else _PACKAGE.parent
+# Where an inventory's relative paths begin and its commands run. It holds build/ and journal/.
+PROJECT = Path(os.environ.get("STANDFAST_PROJECT") or (Path.cwd() if INSTALLED else HOME)).resolve()

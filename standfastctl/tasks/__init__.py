@@ -1,0 +1,121 @@
+"""The operator's tasks on a running cluster. fabfile.py declares them; this package runs them."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+from rich.console import Console
+
+from standfastctl import connect
+from standfastctl.archives.artifacts import artifacts
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE
+
+WIDE = 120  # columns, where there is no terminal
+T = TypeVar("T")
+
+
+def render(cluster: Cluster) -> dict[str, list[FileSet]]:
+    """Render the sets of every host and witness that is not down for days. Raises BuildError or
+    OSError if an archive or a password file is missing.
+    """
+    archives = artifacts(cluster)
+    return {n: file_sets(cluster, v, archives) for n, v in cluster.present.items()}
+
+
+def rendered(cluster: Cluster) -> dict[str, list[FileSet]]:
+    """As render, but exits with 1 and the error's sentence where something is missing."""
+    try:
+        return render(cluster)
+    except (BuildError, OSError) as error:
+        connect.die(str(error))
+
+
+def run_on(
+    cluster: Cluster, names: Iterable[str], command: str, seconds: float = 30
+) -> dict[str, str | OSError]:
+    """Run one command on several machines at once, as connect.run does. Return each machine's
+    output or error.
+    """
+    return connect.each(names, lambda name: connect.run(cluster, name, command, seconds))
+
+
+def read_from(
+    cluster: Cluster, name: str, command: str, read: Callable[[Any], T], seconds: float = 30
+) -> T:
+    """Run a command that prints JSON on a machine, and return what `read` makes of that. Raises
+    OSError where the command fails, or its answer makes no sense.
+    """
+    try:
+        return read(json.loads(connect.run(cluster, name, command, seconds)))
+    except MISSHAPEN as error:
+        raise OSError(f"{name}: {NONSENSE} ({error})") from None
+
+
+def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
+    """Split what connect.each returns into the answers and the errors' sentences, by machine."""
+    good = {name: of for name, of in answers.items() if not isinstance(of, OSError)}
+    return good, {name: str(of) for name, of in answers.items() if name not in good}
+
+
+def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
+    """Return the answers of connect.each. Raises the first OSError among them."""
+    for answer in answers.values():
+        if isinstance(answer, OSError):
+            raise answer
+    return split(answers)[0]
+
+
+def console() -> Console:
+    """Return the console for a task's output: stdout, as wide as the terminal. It prints text as
+    it is, "row[price]" and ":id:" too; colour comes from `style=` and `Text`.
+    """
+    width = None if sys.stdout.isatty() else WIDE
+    return Console(highlight=False, markup=False, emoji=False, width=width)
+
+
+@contextmanager
+def interruptible(task: str) -> Iterator[None]:
+    """Make a read-only task exit with 130 on Ctrl-C, and end silently on a closed pipe."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        connect.die(f"{task}: interrupted", code=130)
+    except BrokenPipeError:
+        sys.stdout = None
+
+
+def agreed(task: str, question: str) -> bool:
+    """Ask, and return whether the operator says yes. Exit with 2 if stdin is no terminal."""
+    return _answer(task, f"{question} [y/N] ", "--yes") in (["y"], ["yes"])
+
+
+def may(cluster: Cluster, yes: bool, task: str, question: str) -> bool:
+    """Whether a task may change the cluster: with --yes, in a lab, or where the operator agrees."""
+    return yes or cluster.is_lab or agreed(task, question)
+
+
+def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes") -> bool:
+    """Ask, and return whether the operator types the `wanted` words, in any order. If stdin is no
+    terminal, exit with 2 and name the option to give `instead`.
+    """
+    return sorted(_answer(task, prompt, instead)) == sorted(wanted)
+
+
+def _answer(task: str, prompt: str, instead: str) -> list[str]:
+    from standfastctl.tasks import lock  # late: it imports this module
+
+    if not sys.stdin.isatty():
+        connect.die(f"{task}: nobody can be asked here: {instead}", code=2)
+    try:
+        words = input(prompt).replace(",", " ").split()
+    except EOFError:  # Ctrl-D
+        return []
+    lock.confirm(task)
+    return words

@@ -1,0 +1,283 @@
+"""`fab audit`: is each record of the log in the sinks? Changes nothing but its own metrics.
+
+The audit asks every host that keeps a part of a sink (SQLite), or the first that answers
+(PostgreSQL). With --json it prints one object:
+
+    {"cluster", "good", "collectors": {name: {
+        "unasked": {host: why}, "new": [host],
+        "partitions": [{"topic", "partition", "first", "records", "complaint", "missing", "waiting",
+                        "changed", "stray", "gone", "dead", "cut", "several": [[first, last]],
+                        "times": [[first, last]],         of the missing ranges, Unix ms, or null
+                        "reasons": {kind: records},       of the dead letters
+                        "open": null or {"offset", "since", "behind"}}]}},
+     "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]}}
+
+standfast.audit.together explains each key.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import asdict, dataclass, field
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any, TypeVar
+
+from standfast import clients
+from standfast.audit.together import Audit, together
+from standfast.errors import UserError
+from standfast.feed.ledger import read_ledger
+from standfast.ranges import Ranges
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
+from standfastctl.cluster.model import Cluster, Promise
+from standfastctl.cluster.roll.commands import tool
+from standfastctl.tasks.audit.noted import note
+from standfastctl.tasks.audit.screen import show, times
+
+BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
+SECONDS = 600.0  # for one host to read a small log, and its part of the sink
+PARTITION = 0.2  # seconds more for each partition: its first fetch
+SLOWEST = 1e6  # bytes of log per second: the slowest reading that the audit waits for
+T = TypeVar("T")
+LENGTHS = {"d": "days", "h": "hours", "m": "minutes"}
+
+
+@dataclass(frozen=True)
+class Asked:
+    """The audit's scope: a topic ("" for all) and [since, until) in Unix ms (None: no bound)."""
+
+    topic: str = ""
+    since: int | None = None
+    until: int | None = None
+
+    @classmethod
+    def of(cls, topic: str, since: str, until: str) -> Asked:
+        """Parse the operator's options. Raises UserError for a malformed or empty time range."""
+        asked = cls(topic, moment("--since", since), moment("--until", until))
+        if asked.since is not None and asked.since > time.time() * 1000:
+            raise UserError("--since", f"{since} is in the future")
+        if None not in (asked.since, asked.until) and asked.since >= asked.until:  # type: ignore[operator]
+            raise UserError("--until", f"{until} is not later than --since {since}")
+        return asked
+
+    def holds(self, at: int) -> bool:
+        """Whether a record of this time (Unix ms) is asked for."""
+        return (self.since is None or at >= self.since) and (self.until is None or at < self.until)
+
+    def options(self) -> str:
+        """Return the scope as options of `standfast audit`."""
+        given = {"--topic": self.topic or None, "--since": self.since, "--until": self.until}
+        return " ".join(f"{k} {shlex.quote(str(v))}" for k, v in given.items() if v is not None)
+
+
+@dataclass(frozen=True)
+class Found:
+    """All collectors' audits. `unlogged` has what the ledger acknowledges and the log lacks."""
+
+    cluster: Cluster
+    audits: Mapping[str, Audit]
+    ledger: str = ""
+    acknowledged: int = 0
+    unlogged: Ranges = field(default_factory=Ranges)
+
+    def count(self, what: str) -> int:
+        """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
+        every = (p for audit in self.audits.values() for p in audit.partitions)
+        return sum(len(getattr(p, what)) for p in every)
+
+    @property
+    def unasked(self) -> bool:
+        """Whether a host could not be asked, so that the missing records are unknown."""
+        return any(audit.unasked for audit in self.audits.values())
+
+    @property
+    def code(self) -> int:
+        """The exit code: 0 whole, 3 whole but for dead letters; 1 not, or there was nothing to
+        judge, or not everything could be read.
+        """
+        good = all(audit.good for audit in self.audits.values()) and not self.unlogged
+        if not good or self.count("log") == self.count("waiting"):
+            return 1
+        return BUT_FOR_LETTERS if self.count("dead") else 0
+
+
+def main(collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool) -> int:
+    """Audit, print it, and return the exit code; see Found."""
+    found = audit(connect.begin("audit of"), collector, topic, since, until, ledger)
+    note(found.cluster, found.audits, not (since or until), len(found.unlogged))
+    if as_json:
+        print(json.dumps(as_object(found), indent=1))
+    else:
+        show(tasks.console(), found)
+    return found.code
+
+
+def audit(
+    cluster: Cluster, collector: str = "", topic: str = "", since: str = "", until: str = "",
+    ledger: str = "",
+) -> Found:  # fmt: skip
+    """Ask every chosen collector, and combine the answers. Exit with 2 for wrong usage."""
+    names = chosen(cluster, collector, topic)
+    book = None
+    try:
+        if ledger:
+            if since or until:
+                what = "is held against the whole log: without --since, --until"
+                raise UserError("--ledger", what)
+            book = read_ledger(Path(ledger))
+            if topic not in ("", book.topic):
+                raise UserError("--ledger", f"is of {book.topic}, not of {topic}")
+            topic = book.topic
+            names = chosen(cluster, collector, topic)
+        asked = Asked.of(topic, since, until)
+    except UserError as error:
+        connect.die(f"audit: {error}", code=2)
+    audits = {name: ask(cluster, name, asked) for name in names}
+    if book is None:
+        return Found(cluster, audits)
+    try:
+        logged = sequences(cluster, topic, book.feed)
+    except OSError as error:
+        connect.die(f"audit: {error}")
+    unlogged = book.acknowledged - logged
+    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged)
+
+
+def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
+    """Return the collectors that the options select. Exit with 2 if there is none."""
+    every = cluster.collectors
+    if collector and collector not in every:
+        there = ", ".join(every) or "none"
+        connect.die(f"audit: {collector}: no such collector; there are {there}", code=2)
+    found = [
+        name
+        for name, one in every.items()
+        if collector in ("", name) and (not topic or topic in one.topics)
+    ]
+    if not found:
+        connect.die(f"audit: no collector keeps {topic or 'anything'}", code=2)
+    return found
+
+
+def moment(option: str, text: str) -> int | None:
+    """Parse "2026-11-24T02:00" (local time), or "2h", "3d" (ago), into Unix ms. Return None for "".
+    Raises UserError.
+    """
+    if not text:
+        return None
+    try:
+        if ago := re.fullmatch(r"(\d+)([dhm])", text):
+            at = datetime.now() - timedelta(**{LENGTHS[ago[2]]: int(ago[1])})
+        else:
+            at = datetime.fromisoformat(text)
+        return max(0, int(at.timestamp() * 1000))
+    except (ValueError, OverflowError):
+        what = f"{text}: should be a time as 2026-11-24T02:00, or 2h, 3d ago"
+        raise UserError(option, what) from None
+
+
+def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
+    """Audit one collector on all hosts that keep a part of its sink."""
+    line = command(cluster, name, "audit", asked.options())
+    parts = sum(cluster.topics[topic].partitions for topic in cluster.collectors[name].topics)
+    seconds = patience(cluster.promise, asked) + parts * PARTITION
+    answers = printed(cluster, name, line, seconds)
+    for host, answer in answers.items():
+        if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
+            answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")
+    told, unasked = tasks.split(answers)
+    return together(told.values(), unasked)
+
+
+def patience(promise: Promise, asked: Asked) -> float:
+    """Return one host's timeout in seconds, which grows with the bytes promised for the range."""
+    days = ((asked.until or time.time() * 1000) - (asked.since or 0)) / 86_400_000
+    kept = promise.retention_days + promise.outage_days
+    return SECONDS + min(days, kept) * promise.bytes_per_day / SLOWEST
+
+
+def printed(
+    cluster: Cluster, name: str, line: str, seconds: float = SECONDS
+) -> dict[str, dict[str, Any] | OSError]:
+    """Run a command that prints JSON on the hosts of a collector's sink, as on_its_hosts does."""
+    return on_its_hosts(
+        cluster, name, lambda host: json.loads(connect.run(cluster, host, line, seconds))
+    )
+
+
+def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[str, T | OSError]:
+    """Call `ask(host)` for all hosts that keep a part of a collector's sink (SQLite), or for the
+    first that answers (PostgreSQL). Returns each host's answer, or its OSError.
+    """
+    if cluster.in_parts(name):
+        return connect.each(cluster.there(cluster.hosts), ask)
+    answers: dict[str, T | OSError] = {}
+    for host in cluster.there(cluster.hosts):
+        answers = connect.each([host], ask)
+        if not isinstance(answers[host], OSError):
+            break
+    return answers
+
+
+def sequences(cluster: Cluster, topic: str, feed: str) -> Ranges:
+    """Return a feed's sequence numbers in the log. Raises OSError if the read is incomplete."""
+    from standfast.records import of_feed
+
+    # A feed uses no transactions, so its records count even behind another's open transaction.
+    log = connect.topic_log(cluster, topic, SECONDS, isolation="read_uncommitted", silence=SECONDS)
+    found = Ranges.of(sequence for _, sequence in of_feed(log, feed))
+    log.whole()
+    return found
+
+
+def command(cluster: Cluster, name: str, what: str, options: str) -> str:
+    """Build a `standfast` command that runs as the collectors' user. Run as root, it would leave
+    files beside the sink that only root can open.
+    """
+    # With one arena the C library returns the memory of the client library's threads: 110 MB
+    # instead of 180 after a million records.
+    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if cluster.tls else ""
+    program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
+    line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()
+    return tool(line)
+
+
+# --- what is printed ---
+
+
+def as_object(found: Found) -> dict[str, Any]:
+    """What --json prints."""
+    names = ("missing", "waiting", "changed", "stray", "gone", "dead", "cut", "several")
+    ledger = {"feed": found.ledger, "acknowledged": found.acknowledged,
+              "missing": found.unlogged.pairs()}  # fmt: skip
+    return {
+        "cluster": found.cluster.name,
+        "good": found.code == 0,
+        "collectors": {
+            name: {
+                "unasked": dict(audit.unasked),
+                "new": list(audit.new),
+                "partitions": [
+                    {
+                        "topic": p.topic,
+                        "partition": p.number,
+                        "first": p.first,
+                        "records": len(p.log),
+                        "complaint": p.complaint,
+                        **{what: getattr(p, what).pairs() for what in names},
+                        "times": times(found.cluster, p),
+                        "reasons": {kind: len(of) for kind, of in p.reasons.items()},
+                        "open": asdict(p.open) if p.open else None,
+                    }
+                    for p in audit.partitions
+                ],
+            }
+            for name, audit in found.audits.items()
+        },
+        "ledger": ledger if found.ledger else None,
+    }

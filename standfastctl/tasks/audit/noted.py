@@ -1,0 +1,45 @@
+"""Write an audit's results to the machines, as metrics."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+import time
+from collections.abc import Iterator, Mapping
+
+from standfast.audit.together import Audit
+from standfast.metrics.text import Sample, sample, text
+from standfastctl import tasks
+from standfastctl.cluster.files.layout import METRICS
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
+
+FINDINGS = ("log", "missing", "changed", "stray", "gone", "dead")
+
+
+def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int = 0) -> None:
+    """Write each collector's audit as metrics on every machine that answers. `whole` says that no
+    time range was given. An audit of a time range, or of some of a collector's topics, is written
+    only if it found a fault, since it says nothing of the rest. `lost` counts the records that are
+    in a ledger and not in the log.
+    """
+    commands = []
+    for name, audit in audits.items():
+        every = {p.topic for p in audit.partitions} >= set(cluster.collectors[name].topics)
+        if (whole and every) or lost or not audit.good:
+            path, content = f"{METRICS}/audit-{name}.prom", text(_samples(name, audit, lost))
+            commands += [f"printf %s {shlex.quote(content)} > {path}.new", f"mv {path}.new {path}"]
+    if commands:
+        command = sh(f"mkdir -p {METRICS}", *commands)
+        noted, _ = tasks.split(tasks.run_on(cluster, cluster.present, command))
+        if not noted:
+            print("standfast: audit: no machine could note it for the metrics", file=sys.stderr)
+
+
+def _samples(name: str, audit: Audit, lost: int) -> Iterator[Sample]:
+    yield sample("audit_timestamp_seconds", time.time(), collector=name)
+    yield sample("audit_good", audit.good and not lost, collector=name)
+    yield sample("audit_records", lost, collector=name, finding="lost")
+    for what in FINDINGS:
+        count = sum(len(getattr(partition, what)) for partition in audit.partitions)
+        yield sample("audit_records", count, collector=name, finding=what)

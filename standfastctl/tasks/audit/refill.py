@@ -1,0 +1,185 @@
+"""`fab refill`: copy the records that the sinks lack from the log, and nothing else.
+
+It audits, shows what is missing, and copies that in parts. Records that a sink has are skipped, so
+an interrupted run resumes when it is repeated. With --dead-letters each sink retries the records
+that it refused before.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from rich.console import Console
+from rich.progress import Progress
+from rich.text import Text
+
+from standfast.audit.together import Audit
+from standfast.ranges import Ranges
+from standfastctl import connect, tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.tasks import lock
+from standfastctl.tasks.audit import audit as auditing
+from standfastctl.tasks.audit.noted import note
+from standfastctl.tasks.audit.screen import many, show
+
+SECONDS = 600.0  # for one part
+PART = 100_000  # records brought between two steps of the bar
+PAIRS = 400  # ranges in one command: each may have a topic's name, and a command has 128 KB
+Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (first, last) offsets
+
+
+def main(collector: str, topic: str, since: str, until: str, rate: float, yes: bool) -> int:
+    """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
+    cluster, console = connect.begin("refill of"), tasks.console()
+    found = auditing.audit(cluster, collector, topic, since, until)
+    show(console, found)
+    missing = found.count("missing")
+    note(cluster, found.audits, not (since or until))
+    if found.unasked:
+        connect.die("refill: not every host could be asked, so what is missing is not known")
+    if not missing:
+        console.print("nothing to bring")
+        say_gone(console, found)
+        return 0 if found.code == auditing.BUT_FOR_LETTERS else found.code
+    if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
+        connect.die("refill: nothing was changed", code=1)
+    lock.announce(cluster, f"a refill of {missing:,} records")
+    try:
+        code = bring_all(cluster, console, found, missing, rate)
+        if not code:  # the sinks have committed each record that was missing
+            note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
+            if topic or since or until:
+                console.print("next: fab audit; the alarm ends with an audit of the whole log")
+        return code
+    except OSError as error:
+        connect.die(f"refill: {error}\nnext: fab refill goes on from here")
+    except KeyboardInterrupt:
+        connect.die("refill: interrupted; fab refill goes on from here", code=130)
+
+
+def filled(audit: Audit) -> Audit:
+    """Return the audit as it stands once all that was missing is stored. Pure."""
+    return replace(audit, partitions=tuple(replace(p, missing=Ranges()) for p in audit.partitions))
+
+
+def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool) -> int:
+    """Retry the dead letters. Return 0 if none is left, 1 if some are or a host did not answer.
+    `more` says that a conflicting option was given, which exits with 2.
+    """
+    if more:
+        what = "brings all of them into their sinks: without --since, --until, --into"
+        connect.die(f"refill: --dead-letters: {what}", code=2)
+    cluster, console = connect.begin("refill of"), tasks.console()
+    names = auditing.chosen(cluster, collector, topic)
+    question = f"bring the dead letters of {' and '.join(names)} into their sinks?"
+    if not tasks.may(cluster, yes, "refill", question):
+        connect.die("refill: nothing was changed", code=1)
+    options = f"--dead-letters --rate {rate:g}" + (
+        f" --topic {shlex.quote(topic)}" if topic else ""
+    )
+    lock.announce(cluster, "a refill of dead letters")
+    good = True
+    try:
+        for name in names:
+            line = auditing.command(cluster, name, "refill", options)
+            for host, answer in auditing.printed(cluster, name, line).items():
+                if isinstance(answer, OSError):
+                    well, said = False, f"{answer}; run it again, it goes on"
+                else:
+                    well, said = not answer["left"], brought_back(answer)
+                console.print(Text(f"{name} on {host}: {said}", "" if well else "red"))
+                good = good and well
+    except KeyboardInterrupt:
+        connect.die("refill: interrupted; the same command goes on from here", code=130)
+    return 0 if good else 1
+
+
+def brought_back(answer: Mapping[str, Any]) -> str:
+    """Return a sentence on what became of one sink's dead letters."""
+    brought, left = answer["stored"] + answer["seen"], answer["left"]
+    if not (brought or left):
+        return "no dead letters"
+    said = f"{many(brought, 'dead letter')} brought back"
+    if unfit := _unfit(answer):
+        said += f"; {unfit:,} are still such that the sink does not take them"
+    if left > unfit:
+        said += f"; {left - unfit:,} can no longer be had, or not whole"
+    return said
+
+
+def say_gone(console: Console, found: auditing.Found) -> int:
+    """Print and return the number of records that no refill can recover."""
+    if gone := found.count("gone"):
+        why = "the log deleted them before any sink had them"
+        console.print(Text(f"{gone:,} can no longer be had: {why}", "red"))
+    return gone
+
+
+def bring_all(
+    cluster: Cluster, console: Console, found: auditing.Found, missing: int, rate: float
+) -> int:
+    """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
+    total = Counter[str]()
+    with Progress(console=console, transient=True) as progress:
+        bar = progress.add_task("bringing", total=missing)
+        for name, audit in found.audits.items():
+            host = _host(cluster, audit)
+            for part, size in parts(audit):
+                total.update(bring(cluster, host, name, part, size, rate))
+                progress.advance(bar, size)
+    left, unfit = missing - total.total(), total["unfit"]
+    console.print(f"brought {total['stored']:,} of {missing:,} records")
+    if left:
+        console.print(Text(f"{left:,} can no longer be had: they are older than the log", "red"))
+    if unfit:
+        console.print(Text(f"{unfit:,} are such that no sink takes them", "red"))
+    gone = say_gone(console, found)
+    return 1 if left or unfit or gone else 0
+
+
+def _host(cluster: Cluster, audit: Audit) -> str:
+    """Choose the host for a collector's refill. Any host's part of a sink will do."""
+    return next(host for host in cluster.there(cluster.hosts) if host not in audit.unasked)
+
+
+def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
+    """Yield the missing offsets in parts of at most PART records and PAIRS ranges, each with its
+    number of records. Pure.
+    """
+    part: Part = {}
+    size = pairs = 0
+    for p in audit.partitions:
+        for begin, end in p.missing:
+            first = begin
+            while first <= end:
+                last = min(end, first + PART - size - 1)
+                part.setdefault(p.topic, {}).setdefault(p.number, []).append((first, last))
+                size, pairs, first = size + last - first + 1, pairs + 1, last + 1
+                if size >= PART or pairs >= PAIRS:
+                    yield part, size
+                    part, size, pairs = {}, 0, 0
+    if part:
+        yield part, size
+
+
+def bring(
+    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float
+) -> dict[str, int]:
+    """Have the collector's own program on a host bring one piece of `size` records.
+
+    Returns how many are now "stored", were "seen" in the sink already, and are "unfit" for any
+    sink. Raises OSError.
+    """
+    wanted = shlex.quote(json.dumps(part))
+    line = auditing.command(cluster, name, "refill", f"--rate {rate:g} --offsets {wanted}")
+    answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
+    return {"stored": answer["stored"], "seen": answer["seen"], "unfit": _unfit(answer)}
+
+
+def _unfit(answer: Mapping[str, Any]) -> int:
+    return sum(last - first + 1 for pairs in answer["unfit"].values() for first, last in pairs)

@@ -1,0 +1,195 @@
+"""The screen of `fab audit`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from rich.console import Console
+from rich.table import Table
+from rich.text import Text
+
+from standfast.audit.together import Audit, Opened, Partition
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+
+if TYPE_CHECKING:
+    from standfastctl.tasks.audit.audit import Found
+
+NAMED = 12  # ranges that are named one by one
+LISTED = 100  # with more partitions than this, the empty and healthy ones share a row
+COLOURS = {0: "bold green", 3: "bold yellow"}
+
+
+def show(console: Console, found: Found) -> None:
+    """Print a table and the faults for each collector, and then the verdict."""
+    for name, audit in found.audits.items():
+        console.print(_table(name, audit))
+        for host in _left_out(found.cluster, name):
+            console.print(Text(f"- {host} is left out: what it alone stored counts as missing"))
+        for host, why in audit.unasked.items():
+            console.print(Text(f"- {host} was not asked: {why}", "bold red"))
+        for host in audit.new:
+            console.print(Text(f"- {host} has stored nothing yet: its part of the sink is new"))
+        for part in audit.partitions:
+            for line in sentences(found.cluster, part):
+                console.print(Text(f"- {line}", "yellow"))
+        for line in letters(audit):
+            console.print(Text(f"- {line}", "yellow"))
+    if found.ledger and not found.unasked:
+        lost = len(found.unlogged)
+        words = f"{found.ledger}: {found.acknowledged:,} acknowledged, {lost:,} not in the log"
+        more = f": sequences {found.unlogged.text(NAMED)}" if lost else ""
+        console.print(Text(words + more, "bold red" if lost else ""))
+    console.print(Text(verdict(found), COLOURS.get(found.code, "bold red")))
+
+
+def _left_out(cluster: Cluster, name: str) -> list[str]:
+    """Return the hosts that keep a part of a collector's sink and are down for days."""
+    return [host for host in cluster.hosts if host in cluster.without and cluster.in_parts(name)]
+
+
+def _table(name: str, audit: Audit) -> Table:
+    table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
+    table.add_column(name, no_wrap=True)
+    titles = ("in the log", "missing", "changed", "stray", "gone", "waiting", "dead letters")
+    for title in titles:
+        table.add_column(title, justify="right")
+    many_parts = len(audit.partitions) > LISTED
+    shown = [p for p in audit.partitions if not many_parts or p.log or p.dead or not p.good]
+    for part in shown:
+        bad = [len(part.missing), len(part.changed), len(part.stray), len(part.gone)]
+        table.add_row(
+            f"{part.topic}/{part.number}",
+            f"{len(part.log):,}",
+            *(Text(f"{number:,}", "bold red" if number else "") for number in bad),
+            f"{len(part.waiting):,}",
+            f"{len(part.dead):,}",
+        )
+    if empty := len(audit.partitions) - len(shown):
+        table.add_row(many(empty, "empty partition"), "0")
+    return table
+
+
+def sentences(cluster: Cluster, part: Partition) -> list[str]:
+    """Return a sentence for each fault of a partition, with the offsets concerned."""
+    place = f"{part.topic}/{part.number}"
+    found = []
+    if part.complaint:
+        found.append(f"{place} could not be read to its end: {part.complaint}")
+    for (first, last), (begin, end) in zip(part.missing, times(cluster, part), strict=False):
+        span = f"offset {first}" if first == last else f"offsets {first}-{last}"
+        stored = clock(begin) if begin == end else f"{clock(begin)} to {clock(end)}"
+        found.append(f"{place}: missing: {span}, stored in the log {stored}")
+    more = len(part.missing.pairs()) - NAMED
+    if more > 0:
+        found.append(f"{place}: missing: {more} more ranges: fab audit --json")
+    if part.changed:
+        text = part.changed.text(NAMED)
+        found.append(f"{place}: another content than in the log: offsets {text}")
+    if part.stray:
+        found.append(f"{place}: in a sink, and not in the log: offsets {part.stray.text(NAMED)}")
+    if part.gone:
+        found.append(
+            f"{place}: older than the log, and in no sink: offsets {part.gone.text(NAMED)}"
+        )
+    if part.open:
+        found.append(f"{place}: {transaction(part.open)}")
+    if part.cut:
+        text = part.cut.text(NAMED)
+        found.append(f"{place}: dead letters that only the log has whole: offsets {text}")
+    return found
+
+
+def transaction(found: Opened) -> str:
+    """Describe an open transaction and what it holds back."""
+    kept = f"{many(found.behind, 'offset')} from there on are given to nobody until it ends"
+    return f"an open transaction since offset {found.offset}, {clock(found.since)}: {kept}"
+
+
+def letters(audit: Audit) -> list[str]:
+    """A collector's dead letters, by the kind of their reason, the most frequent first."""
+    kinds: Counter[str] = Counter()
+    for part in audit.partitions:
+        kinds.update({kind: len(offsets) for kind, offsets in part.reasons.items()})
+    return [f"{many(number, 'dead letter')}: {kind}" for kind, number in kinds.most_common()]
+
+
+def many(number: int, what: str) -> str:
+    """A number of things: "1 record", "1,200 records"."""
+    return f"{number:,} {what}{'' if number == 1 else 's'}"
+
+
+def clock(at: int | None) -> str:
+    """A time (Unix ms) for people, by this machine's clock."""
+    return "at an unknown time" if at is None else f"{datetime.fromtimestamp(at / 1000):%F %T}"
+
+
+def verdict(found: Found) -> str:
+    """Return the verdict in one line: how many records, and what to do next."""
+    waiting, dead = found.count("waiting"), found.count("dead")
+    later = f"; {waiting:,} not collected yet" if waiting else ""
+    held = f"the sinks hold {many(found.count('log') - waiting - dead, 'record')} of the log"
+    if found.unasked:
+        return "not every host could be asked, so what is missing is not known"
+    if found.code == 0:
+        return f"whole: {held}{later}"
+    if found.code == 3:
+        remedy = "mend their cause, then fab refill --dead-letters"
+        return f"whole but for {many(dead, 'dead letter')}: {held}{later}; next: {remedy}"
+    if missing := found.count("missing"):
+        return f"{many(missing, 'record')} missing{later}; next: fab refill"
+    if found.unlogged:
+        lost = many(len(found.unlogged), "acknowledged record")
+        return f"{lost} not in the log: keep every disk and the ledger"
+    if gone := found.count("gone"):
+        return f"{many(gone, 'record')} lost: older than the log, and in no sink{later}"
+    if cut := found.count("cut"):
+        remedy = "mend their cause, and fab refill --dead-letters before the log deletes them"
+        return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
+    if wrong := found.count("changed") + found.count("stray"):
+        return f"{many(wrong, 'record')} of the sinks not as in the log{later}"
+    parts = [part for audit in found.audits.values() for part in audit.partitions]
+    if any(part.complaint for part in parts):
+        return "not everything could be read: see above"
+    if any(part.open for part in parts):
+        remedy = "end the transaction, or wait until Kafka does; then fab audit"
+        return f"not known behind an open transaction; next: {remedy}"
+    if waiting:
+        return f"nothing to judge yet{later}; next: fab status"
+    return "nothing to judge: the log has no record of that time, or none at all"
+
+
+# --- the times of the missing records ---
+
+
+def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
+    """Return the timestamps (Unix ms) of the first and last record of each missing range, for the
+    first NAMED ranges.
+    """
+    ends = [pair for pair, _ in zip(part.missing, range(NAMED), strict=False)]
+    known = stored_at(cluster, part.topic, part.number, sorted({n for pair in ends for n in pair}))
+    return [[known.get(first), known.get(last)] for first, last in ends]
+
+
+def stored_at(cluster: Cluster, topic: str, number: int, offsets: Sequence[int]) -> dict[int, int]:
+    """Return the records' timestamps (Unix ms) by offset, without those that cannot be read."""
+    from confluent_kafka import KafkaException, TopicPartition
+
+    if not offsets:
+        return {}
+    found: dict[int, int] = {}
+    consumer = connect.consumer(cluster, "standfast-audit")
+    try:
+        for offset in offsets:
+            consumer.assign([TopicPartition(topic, number, offset)])
+            for message in consumer.consume(1, 5.0):
+                if message.error() is None and message.offset() == offset:
+                    found[offset] = message.timestamp()[1]
+    except KafkaException:
+        return found
+    finally:
+        consumer.close()
+    return found

@@ -1,0 +1,138 @@
+"""`fab backup`: ZooKeeper's tree, the inventory and the sets' fingerprints, in one file.
+
+The tree is read node by node from the leader, not copied from a disk. `fab restore` takes the
+cluster's configuration from the tree, and the location of records from the brokers' disks.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from standfast.textfile import sync_folder
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import SETS
+from standfastctl.cluster.model import Cluster, Script
+from standfastctl.cluster.recovery.tree import CLUSTER, TOPICS
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.sizes import show_size
+from standfastctl.cluster.words import listed
+from standfastctl.paths import PROJECT
+from standfastctl.tasks.backup import archive, tree
+from standfastctl.tasks.backup.archive import MODE, Backup
+from standfastctl.tasks.backup.encrypt import encrypted, program
+from standfastctl.tasks.lock import me
+from standfastctl.tasks.recovery import ensemble
+
+LINKS = f"cd {SETS} && find . -maxdepth 2 -type l -printf '%P %l\\n'"
+
+
+def main(to: str, recipient: str) -> int:
+    """Back up, and return the exit code: 0 the file is complete, 1 not, 2 wrong usage, 130
+    Ctrl-C.
+    """
+    cluster, console = connect.begin("backup of"), tasks.console()
+    file = Path(to or _name(cluster, recipient))
+    if file.exists() or file.is_symlink():
+        connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
+    try:
+        backup, silent = taken(cluster)
+        keys = authority_files(cluster) if recipient else {}
+        # An archive has no absolute names, which files outside the checkout have.
+        files = {path.lstrip("/"): of for path, of in {**backup.files, **keys}.items()}
+        backup = replace(backup, files=files)
+        content = archive.pack(backup)
+        if archive.unpack(content, str(file)) != backup:
+            raise OSError("what was packed is not what was read")
+        content = encrypted(content, recipient) if recipient else content
+        write(file, content)
+    except FileExistsError:
+        connect.die(f"backup: {file} came into being meanwhile, and stays as it is", code=1)
+    except ensemble.NoQuorum as error:
+        connect.die(f"backup: {error}\nnext: {error.next}")
+    except OSError as error:
+        connect.die(f"backup: nothing was written: {error}")
+    except KeyboardInterrupt:
+        connect.die("backup: interrupted; nothing was written", code=130)
+    topics = [path for path in backup.tree if path.startswith(TOPICS)]
+    console.print(f"{file}  {show_size(len(content))}", markup=False)
+    console.print(f"  ZooKeeper's tree: {len(backup.tree)} nodes, {len(topics)} topics")
+    console.print(f"  the inventory: {listed(backup.files)}", markup=False)
+    console.print(f"  which sets run on {listed(backup.sets)}")
+    for name, why in silent.items():
+        console.print(f"  not those of {name}: {why}", style="yellow", markup=False)
+    if keys:
+        console.print("  the authority folder: whoever decrypts this can be anybody in the cluster")
+    elif cluster.security:
+        console.print("  not the authority folder: keep a copy of it; --recipient includes it")
+    if recipient:
+        console.print(f"It was read back, then encrypted for {recipient}", markup=False)
+    else:
+        console.print("It was read back. It is not encrypted, and may hold passwords: --recipient")
+    return 0
+
+
+def _name(cluster: Cluster, recipient: str) -> str:
+    stamp = time.strftime("%Y%m%dT%H%M%S")
+    return f"backup-{cluster.name}-{stamp}.tar.gz" + (f".{program(recipient)}" if recipient else "")
+
+
+def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
+    """Return a backup, and by machine why its sets could not be read. Raises OSError."""
+    nodes = tree.read(ensemble.serving(cluster))
+    if CLUSTER not in nodes:
+        raise OSError("ZooKeeper knows no cluster: no broker ever started; next: fab status")
+    about = {"name": cluster.name, "at": time.time(), "by": me()}
+    links, silent = tasks.split(tasks.run_on(cluster, cluster.nodes, sh(LINKS)))
+    sets = {
+        name: dict(line.split(" ", 1) for line in sorted(of.splitlines()))
+        for name, of in links.items()
+    }
+    return Backup(about, nodes, sets, files(cluster)), silent
+
+
+def files(cluster: Cluster) -> dict[str, bytes]:
+    """Read the inventory and the files that it names, except the archives, which `make dist`
+    builds. Raises OSError.
+    """
+    paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
+    paths += [*cluster.secrets, *(monitor.alertmanager for monitor in cluster.monitors.values())]
+    paths += [getattr(sink, "authority", None) for sink in cluster.sinks.values()]
+    for script in cluster.consumers.values():
+        if isinstance(script, Script):
+            paths += [PROJECT / path for path in (*script.files, script.requirements) if path]
+    return _read(paths)
+
+
+def authority_files(cluster: Cluster) -> dict[str, bytes]:
+    """Read the authority folder; only an encrypted backup may hold it. Raises OSError."""
+    paths = sorted(cluster.security.authority.rglob("*")) if cluster.security else []
+    return _read([path for path in paths if path.is_file()])
+
+
+def _read(paths: list[Any]) -> dict[str, bytes]:
+    found = {}
+    for path in filter(None, paths):
+        inside = path.is_relative_to(PROJECT)
+        found[str(path.relative_to(PROJECT) if inside else path)] = path.read_bytes()
+    return found
+
+
+def write(file: Path, content: bytes) -> None:
+    """Write a new file atomically, for its owner only, and read it back. Raises OSError."""
+    partial = file.with_name(f".{file.name}.{os.getpid()}")
+    try:
+        partial.touch(MODE, exist_ok=False)
+        with partial.open("wb") as out:
+            out.write(content)
+            out.flush()
+            os.fsync(out.fileno())
+        if partial.read_bytes() != content:
+            raise OSError(f"{file}: the disk gives back something else than was written")
+        os.link(partial, file)  # a rename would take the place of a file that is there
+        sync_folder(file.parent)
+    finally:
+        partial.unlink(missing_ok=True)

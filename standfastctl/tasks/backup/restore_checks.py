@@ -1,0 +1,103 @@
+"""Whether a restore may begin. Nothing here changes a machine."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import DATA, META, SETS, SNAPSHOTS, TRANSACTIONS
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.plan import consent, deployed
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.recovery.tree import CLUSTER, topic_configs
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.words import listed
+from standfastctl.connect import allow
+from standfastctl.tasks.recovery import ensemble
+
+START = "fab status; make deploy starts what is stopped"
+# An ensemble that started and was never written to has only the empty snapshot.0.
+HOLDS = sh(
+    f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
+    "! -name snapshot.0 2>/dev/null | head -n 1"
+)
+# What a machine has: the id of its broker's cluster, and whether Standfast is installed.
+HAS = sh(
+    f"{{ grep -aE '^cluster.id=[A-Za-z0-9_-]+$' {META} 2>/dev/null; true; }}",
+    f"{{ [ -e {SETS}/probe/staged ] || echo bare; }}",
+)
+# What the last deploy set on the topics. A new machine has no such list.
+LISTED = sh(f"{{ [ ! -e {SETS}/topics/current ] || cat {SETS}/topics/current/{deployed.LIST}; }}")
+
+
+def check(cluster: Cluster, before: Mapping[str, Any], again: str) -> tuple[bool, str]:
+    """Return whether ZooKeeper serves already, and the cluster id; or exit with a refusal. `before`
+    is the backup's tree, `again` the command that repeats the restore. Raises OSError.
+    """
+    serving = _serving(cluster)
+    if refused := refusal(cluster, serving):
+        ensemble.refuse("restore", refused)
+    number = identify(cluster, before)
+    if isinstance(number, Refused):
+        ensemble.refuse("restore", number)
+    lists = tasks.all_of(tasks.run_on(cluster, cluster.hosts, LISTED)).values()
+    changes = consent.of_restore(cluster, deployed.parsed(lists), topic_configs(before))
+    if text := allow.missing(changes, again):
+        connect.die(f"restore: refused:{text}")
+    return serving, number
+
+
+def _serving(cluster: Cluster) -> bool:
+    """Whether ZooKeeper serves, on any machine."""
+    try:
+        return bool(ensemble.serving(cluster))
+    except ensemble.NoQuorum:
+        return False
+
+
+def refusal(cluster: Cluster, serving: bool) -> Refused | None:
+    """Return why ZooKeeper must not start anew, or None. Any data that a voter still has is newer
+    than a backup. Raises OSError.
+    """
+    if serving:  # an earlier restore may have come so far
+        if CLUSTER not in connect.registry(cluster):
+            return None
+        return Refused("ZooKeeper serves, and knows its cluster", START)
+    voters = cluster.there(cluster.voters)
+    found = connect.each(voters, lambda name: connect.run(cluster, name, HOLDS).strip())
+    if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:
+        gone = "where it is a witness that is destroyed: --without it"
+        return Refused(f"what it holds is not known: {'; '.join(silent)}", f"switch it on; {gone}")
+    if holding := [name for name, of in found.items() if of]:
+        hosts = [name for name in holding if name in cluster.hosts]
+        then = f"fab status; where no quorum comes back: fab last-stand {(hosts or ['HOST'])[0]}"
+        why = f"ZooKeeper's data are still there on {listed(holding)}, newer than any backup"
+        return Refused(why, then)
+    return None
+
+
+def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
+    """Return the cluster id on the brokers' disks, or why the machines and the backup's tree do not
+    fit together. Changes nothing. Raises OSError.
+    """
+    answers = tasks.all_of(tasks.run_on(cluster, cluster.present, HAS))
+    has = {name: of.split() for name, of in answers.items()}
+    if bare := [name for name, words in has.items() if "bare" in words]:
+        then = f"fab replace {','.join(bare)}; then fab restore again"
+        return Refused(f"nothing of Standfast is on {listed(bare)}", then)
+    ids = {
+        name: of[0].partition("=")[2] for name, of in has.items() if of and name in cluster.hosts
+    }
+    if not ids:
+        then = "fab status; where the brokers' disks are not mounted, mount them"
+        return Refused("no broker's data name a cluster", then)
+    if len(set(ids.values())) != 1:
+        said = ", ".join(f"{name}: {of}" for name, of in ids.items())
+        then = f"on the host with foreign data, stop Kafka and move {DATA} away; then fab restore"
+        return Refused(f"the brokers' data are not of one cluster ({said})", then)
+    number = next(iter(ids.values()))
+    if before and before[CLUSTER]["id"] != number:
+        why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
+        return Refused(why, "fab restore with a backup of this cluster, or fab restore none")
+    return number

@@ -1,0 +1,71 @@
+"""The project's own deploy, for tasks that need one on their way."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+import sys
+from collections.abc import Sequence
+from enum import StrEnum
+from pathlib import Path
+
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.connect import allow
+from standfastctl.paths import HOME
+
+PART = "STANDFAST_PART"
+
+
+class Part(StrEnum):
+    """How much a deploy does. Only `fab replace` asks for less than all, and may do so during a
+    last stand.
+    """
+
+    FILES = "files"  # packages, archives, sets and identities; nothing is started
+    SERVICES = "services"  # and the services; the topics are left as they are
+    ALL = "all"
+
+
+def part() -> Part:
+    """Return how much the deploy does that this process is."""
+    return Part(os.environ.get(PART, Part.ALL))
+
+
+def deploy(
+    cluster: Cluster,
+    only: Sequence[str] = (),
+    voters: str = "",
+    quiet: bool = False,
+    part: Part = Part.ALL,
+) -> None:
+    """Deploy on every machine, or `only` on some. `voters` is a step of `fab move-voter`
+    (cluster.voters.between). With `quiet`, print only on failure. Raises OSError if the deploy
+    fails. The monitors are always deployed too, and their failure stops nothing.
+    """
+    if monitors := list(cluster.there(cluster.monitors)):
+        try:  # monitors first: one may hold the database that a new host must reach
+            _run(cluster, monitors, voters, True, part)
+        except OSError:
+            print("standfast: it goes on without the monitor; later: make deploy", file=sys.stderr)
+    others = [name for name in cluster.there(cluster.machines) if name not in monitors]
+    _run(cluster, only or others, voters, quiet, part)
+
+
+def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part: Part) -> None:
+    # The deploy dies with this process: two deploys at once would disturb each other.
+    program = ["setpriv", "--pdeathsig", "TERM", str(Path(sys.executable).with_name("pyinfra"))]
+    limit = [word for name in names for word in ("--limit", name)]
+    command = [*program, "inventory/hosts.py", "deploy.py", "-y", *limit]
+    environment = {**os.environ, "INVENTORY": str(cluster.path), PART: part}
+    if "restore" not in sys.argv:  # a restore cannot be repeated once it deploys
+        environment[allow.RETRY] = shlex.join(["fab", *sys.argv[1:]])
+    if voters:
+        environment[connect.VOTERS] = voters
+    done = subprocess.run(
+        command, cwd=HOME, env=environment, stdin=subprocess.DEVNULL, capture_output=quiet
+    )
+    if done.returncode:
+        sys.stderr.write((done.stderr or b"").decode(errors="replace"))
+        raise OSError(f"the deploy ended with {done.returncode}: it says why above")

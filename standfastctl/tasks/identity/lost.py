@@ -1,0 +1,156 @@
+"""`fab authority --lost`: introduce a new authority over SSH, without the old one's key.
+
+The servers keep their certificates, and trust the new authority beside the lost one, so running
+applications go on. `fab authority --retire` ends the change.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import OURS
+from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.observed.seen import BARE, Snapshot
+from standfastctl.cluster.renewal import commands, membership
+from standfastctl.cluster.renewal import folder as folders
+from standfastctl.cluster.renewal.certificates import AUTHORITIES, LOST, PEM, beside, due, key_id
+from standfastctl.cluster.security.identities import (
+    APPLICATIONS,
+    CLIENTS,
+    CLUSTER,
+    OWN,
+    SERVERS,
+    of_machine,
+)
+from standfastctl.connect import authority, handshake
+from standfastctl.tasks.identity import look, renew
+from standfastctl.tasks.maintenance import machines
+
+# Runs with the package that is on the host: its probe reloads only for a new certificate.
+RELOAD = f"""
+import sys
+sys.path.insert(0, "{OURS}/lib")
+from standfast.probe.certificates import reload
+from standfast.servers.local import Server
+reload(Server("kafka", "kafka.service", sys.argv[1], (), (), int(sys.argv[2])))
+"""
+RESTART = 60  # seconds for a host's consumers to be back before the next host's restart
+
+
+def introduce(cluster: Cluster) -> Cluster:
+    """Make every machine trust a new authority, and give its clients certificates of that. Return
+    the cluster without the machines that are dead or bare. Raises OSError.
+    """
+    seen = look.ask_machines(cluster, "voters", "brokers", "registry")
+    for name, why in seen.unasked.items():
+        if why != BARE and not (seen.voter(name).complaint and seen.broker(name).complaint):
+            raise OSError(f"{name} serves, and could not be asked over SSH: {why}")
+    held = membership.holders(seen.machines)
+    if not held:
+        connect.die("authority: refused: no machine shows a certificate; next: fab status")
+    for other in membership.renamed(cluster, seen.machines):
+        connect.die(f"authority: refused: {other}")
+    cluster = replace(cluster, without=frozenset(cluster.managed.keys() - held.keys()))
+    _prepare(cluster, seen)
+    signs, now = authority.load(cluster), datetime.now(UTC)
+    handshake.trial(cluster, signs.files, signs.folder)
+    authority.operator(cluster)
+    tasks.all_of(look.enroll(cluster, held))
+    wanted = {name: of_machine(cluster, cluster.managed[name]) for name in held}
+
+    def trust(name: str) -> str:
+        there = [one for one in wanted[name] if one.name in held[name].identities]
+        files = {one: beside(one, signs.certificates) for one in there}
+        return connect.run(cluster, name, commands.trust(files))
+
+    tasks.all_of(connect.each(held, trust))
+    stopped = [name for name in cluster.there(cluster.hosts) if not _reload(cluster, name, seen)]
+    print("every server trusts the new authority beside the lost one")
+    there = {}
+    for name, machine in look.ask_machines(cluster).machines.items():
+        if lacks := due(wanted[name], machine.identities, signs.certificates, now):
+            there[name] = list(lacks)
+    tasks.all_of(renew.give(cluster, there))
+    for name in cluster.present:
+        units = [UNITS["probe"], *([UNITS["kafka"]] if name in stopped else [])]
+        connect.run(cluster, name, f"systemctl try-restart --no-block {' '.join(units)}")
+    restart_consumers(cluster)
+    return cluster
+
+
+def restart_consumers(cluster: Cluster) -> None:
+    """Restart the consumers that hold old files, a host at a time. A roll's gates would stay shut
+    while machines are dead. Raises OSError.
+    """
+    for name, needs in tasks.all_of(machines.look(cluster, cluster.there(cluster.hosts))).items():
+        units = [u for u, of in needs.replaced.items() if any(f.endswith(f"/{OWN}") for f in of)]
+        command = f"timeout {RESTART} systemctl try-restart {shlex.join(units)}"
+        if units and connect.ended(cluster, name, command, RESTART + 15).exited:
+            print(f"{name}: a consumer is not back yet after its restart: fab status")
+
+
+def _prepare(cluster: Cluster, seen: Snapshot) -> None:
+    """Give the folder a new authority, and the certificates of those that the machines trust. A
+    foreign or outdated folder is set aside, never deleted.
+    """
+    assert cluster.security
+    path = cluster.security.authority
+    claimed, folder = folders.check_claim(cluster, path), folders.read(path)
+    if folder and not membership.outdated(folder, seen.machines):
+        if folder.change == LOST:
+            return
+        connect.die(
+            f"authority: refused: {path} is this cluster's authority, which fab authority "
+            "replaces. If its keys are lost, move it away first"
+        )
+    if folder and not claimed and folder.made_for not in ("", cluster.name):
+        connect.die(f"authority: refused: {path} is of {folder.made_for}: name a new folder")
+    known = membership.generations(seen.machines)
+    if folder is None or folder.made_for or folder.change or folder.keys[-1] in known:
+        if cluster.security.sign:
+            connect.die(f"authority: put two new authorities of your company into an empty {path}")
+        if path.exists():
+            aside = path.rename(path.with_name(f"{path.name}-{time.strftime('%Y%m%dT%H%M%S')}"))
+            print(f"what was in {path} is kept in {aside}")
+        authority.make(cluster.security, path, cluster.name, first=False)
+    authority.write(path / f".{LOST}", _trusted(seen))
+    (path / f".{LOST}").rename(path / LOST)
+
+
+def _trusted(seen: Snapshot) -> dict[str, str]:
+    """The authorities that the servers trust, as files for LOST. Clients need the chain too."""
+    found: dict[str, dict[str, None]] = {name: {} for name in AUTHORITIES}
+    chain: dict[str, None] = {}
+    missed = membership.behind(seen.machines)
+    for machine in (m for name, m in seen.machines.items() if name not in missed):
+        for name in ("kafka", "metrics"):
+            files = machine.identities.get(name, {})
+            servers = PEM.findall(files.get(SERVERS, ""))
+            found[CLUSTER] |= dict.fromkeys(servers)
+            clients = PEM.findall(files.get(CLIENTS, ""))
+            found[APPLICATIONS] |= dict.fromkeys(pem for pem in clients if pem not in servers)
+        chain |= dict.fromkeys(PEM.findall(machine.identities.get("root", {}).get(SERVERS, "")))
+    above = {CLUSTER: "".join(pem for pem in chain if pem not in found[CLUSTER])}
+    return {
+        f"{name}-{key_id(pem)}.crt": pem + above.get(name, "")
+        for name, pems in found.items()
+        for pem in pems
+    }
+
+
+def _reload(cluster: Cluster, name: str, seen: Snapshot) -> bool:
+    """Have a broker reload its trust file. Return False if it cannot and is not registered, so that
+    a restart costs nothing. Raises OSError if a registered one cannot.
+    """
+    host = cluster.hosts[name]
+    place = f"{host.address}:{cluster.ports.kafka}"
+    command = shlex.join(["python3", "-IB", "-c", RELOAD, place, str(host.broker_id)])
+    done = connect.ended(cluster, name, command)
+    if done.exited and host.broker_id in seen.registry.brokers:
+        why = done.stderr.strip().rpartition("\n")[2]
+        raise OSError(f"the broker on {name} did not reload its trust file: {why}")
+    return not done.exited

@@ -1,0 +1,222 @@
+"""`fab reboot` and `fab patch`: a roll whose steps are whole machines.
+
+The loop, lock, gates and journal are the roll's (tasks/roll/). This module has what differs: which
+steps are due, and how a machine is taken down and watched until it is well again.
+"""
+
+from __future__ import annotations
+
+import shlex
+import sys
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from standfastctl import connect
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.maintenance import commands, due
+from standfastctl.cluster.maintenance.needs import Needs, needs
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.roll.due import MACHINE, PACKAGES, WHOLE, Due
+from standfastctl.tasks import read_from, rendered, run_on
+from standfastctl.tasks.lock import Held, Lock
+from standfastctl.tasks.roll.roll import Roll
+from standfastctl.tasks.roll.step import EVERY, Stepper, Stopped, Unwell
+
+NEEDS = Path(__file__).with_name("needs.py")
+ALL = "all"
+DOWN = 5.0  # seconds for the reboot command, whose answer may be lost with the machine
+INSTALL = 1800.0  # seconds to install a machine's packages
+
+
+def reboot(host: str, yes: bool, wait: int) -> int:
+    """Reboot a machine, or all, one after the other. Returns the exit code, as a roll's."""
+    return _main("reboot", Reboots, host, yes, wait)
+
+
+def patch(host: str, yes: bool, wait: int) -> int:
+    """Install Debian's packages, and reboot or restart what they ask for. Returns the exit code."""
+    return _main("patch", Patches, host, yes, wait)
+
+
+def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> int:
+    cluster = connect.begin(task)
+    if host != ALL and host not in cluster.present:
+        known = ", ".join([*cluster.present, ALL])
+        connect.die(f"{task}: {host}: no such machine; there are {known}", code=2)
+    if wait < 1:
+        connect.die(f"{task}: --wait must be at least 1 second, is {wait}", code=2)
+    sets = rendered(cluster)
+    try:
+        with Lock(cluster, cluster.present, f"a {task}") as lock:
+            return kind(cluster, sets, host, wait, lock).run(yes)
+    except Held as error:
+        connect.die(f"{task}: {error}")
+    except KeyboardInterrupt:
+        print(f"standfast: {task}: left at once; run it again, it goes on", file=sys.stderr)
+        return 130
+
+
+def look(
+    cluster: Cluster, names: Iterable[str], packages: bool = False
+) -> dict[str, Needs | OSError]:
+    """Ask each machine what it needs; with `packages`, also which upgrades it has."""
+    program = ["python3", "-c", NEEDS.read_text(), *(["--packages"] if packages else [])]
+
+    def one(name: str) -> Needs:
+        line = shlex.join([*program, *cluster.units(name).values()])
+        return read_from(cluster, name, line, needs, seconds=90)
+
+    return connect.each(names, one)
+
+
+class Machines(Roll):
+    """The base of Reboots and Patches: a roll that also asks the machines what they need."""
+
+    packages = False  # whether apt is asked what it would upgrade
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        sets: Mapping[str, Sequence[FileSet]],
+        host: str,
+        wait: float,
+        lock: Lock,
+    ) -> None:
+        super().__init__(cluster, sets, lambda step: host in (ALL, step.host), wait, lock)
+        self.again = f"fab {self.task} {host}"
+        self.names = list(cluster.present) if host == ALL else [host]
+        self.stepper = Taker(cluster, sets, wait, self.journal, self.view)
+        self.needs: dict[str, Needs] = {}
+
+    def look(self) -> Snapshot:
+        """Take a snapshot, and ask what the machines need. One that does not say is unasked."""
+        seen = super().look()
+        found = look(
+            self.cluster, [name for name in self.names if name in seen.machines], self.packages
+        )
+        self.needs = {name: of for name, of in found.items() if isinstance(of, Needs)}
+        silent = {name: str(of) for name, of in found.items() if name not in self.needs}
+        self.last = replace(seen, unasked={**seen.unasked, **silent})
+        return self.last
+
+    def missing(self, seen: Snapshot) -> Iterable[tuple[str, str]]:
+        """Require no deploy: a machine comes back with the sets that it runs now."""
+        return ()
+
+    def following(self, left: Sequence[Due], seen: Snapshot) -> Due | None:
+        return due.following(self.cluster, left, seen)
+
+
+class Reboots(Machines):
+    """Reboots the machines not booted since this command, or an interrupted one, began."""
+
+    task, over = "reboot", "every machine was booted since this began"
+    since: float | None = None
+
+    def due(self, seen: Snapshot) -> Iterable[Due]:
+        if self.since is None:
+            before = due.interrupted(seen) if len(self.names) > 1 else None
+            self.since = before or seen.at
+            if before:
+                at = time.strftime("%F %T", time.localtime(before))
+                self.view.say(f"goes on with the reboot of all that began {at}")
+        return due.reboots(seen, self.needs, self.since)
+
+    def noted(self) -> dict[str, object]:
+        return {"since": self.since} if len(self.names) > 1 else {}
+
+
+class Patches(Machines):
+    """Patches the machines that have upgrades, or whose processes use replaced files."""
+
+    task, over = "patch", "every package is the newest, and what runs uses it"
+    packages = True
+
+    def run(self, yes: bool) -> int:
+        """Update the package lists, then run as a roll does."""
+        update = sh(commands.unlocked(commands.UPDATE))
+        for name, said in run_on(self.cluster, self.names, update, INSTALL).items():
+            if isinstance(said, OSError):
+                connect.die(
+                    f"patch: {name} does not know what is new: {said}\n"
+                    f"next: fix apt's sources or the way to its mirror there, then {self.again}"
+                )
+        return super().run(yes)
+
+    def due(self, seen: Snapshot) -> Iterable[Due]:
+        return due.patches(self.cluster, seen, self.needs)
+
+
+class Taker(Stepper):
+    """Takes the steps for whole machines. It takes a service's step as a roll does."""
+
+    was: MachineSeen | None = None  # the machine before its reboot
+
+    def begin(self, step: Due) -> Due:
+        if step.service == PACKAGES:
+            self.view.at(step, "installs them", INSTALL)
+            install = commands.apart(commands.unlocked(commands.UPGRADE))
+            try:
+                connect.run(self.cluster, step.host, install, seconds=INSTALL)
+            except OSError as error:
+                raise Stopped(f"{step.name}: {error}") from None
+        elif step.service == MACHINE:
+            self.reboot(step)
+        else:
+            return super().begin(step)
+        return step
+
+    def end(self, step: Due) -> None:
+        if step.service not in WHOLE:
+            super().end(step)
+
+    def reboot(self, step: Due) -> None:
+        """Reboot a machine, and wait until it answers again. Its broker hands over what it leads
+        before it goes. Raises Stopped.
+        """
+        self.view.at(step, "reboots", self.wait)
+        name, before = step.host, self.boot(step.host)
+        self.was = self.look_at(name).machines.get(name)
+        if not before or self.was is None:
+            raise Stopped(f"{name} does not say how it is, and was left alone")
+        until = time.monotonic() + self.wait
+        with suppress(OSError):  # the loop below sees whether it goes down
+            connect.run(self.cluster, name, commands.REBOOT, seconds=DOWN)
+        while (now := self.boot(name)) in ("", before):
+            self.view.waits(f"{name} to come back" if not now else f"{name} to go down")
+            if time.monotonic() > until:
+                what = "did not come back" if not now else "did not go down"
+                raise Stopped(f"{name} {what} within {self.wait:.0f} s: look at its console")
+            time.sleep(EVERY)
+
+    def boot(self, name: str) -> str:
+        """The id of a machine's boot; "" where it does not answer."""
+        try:
+            found = connect.run(
+                self.cluster, name, "cat /proc/sys/kernel/random/boot_id", seconds=5
+            )
+            return found.strip()
+        except OSError:
+            return ""
+
+    def settle(self, step: Due) -> None:
+        """Wait until all of a machine's services are well, with the sets that they had."""
+        if step.service == PACKAGES:
+            return  # processes that use replaced files are due next
+        if step.service != MACHINE:
+            super().settle(step)
+            return
+        assert self.was, "it was looked at before its reboot"
+        for service, unit in self.cluster.units(step.host).items():
+            own = due.restart(self.was, step.host, service, unit, "")
+            if not own.fingerprint:
+                continue  # it was never started
+            try:
+                super().settle(replace(own, down=step.down))
+            except Unwell as unwell:
+                raise Stopped(f"{step.host} was booted, and {unwell}", unwell.findings) from None

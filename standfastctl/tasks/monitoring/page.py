@@ -1,0 +1,53 @@
+"""`fab page`: the cluster's page as one file, or live for this machine's browser."""
+
+from __future__ import annotations
+
+import sys
+from functools import partial
+from pathlib import Path
+
+from standfast.errors import Failure
+from standfast.page import draw
+from standfast.page.serve import Server
+from standfastctl import connect
+from standfastctl.cluster.files.entrances import LOOPBACK
+from standfastctl.cluster.model import Cluster, Monitor
+from standfastctl.paths import PROJECT
+from standfastctl.tasks.monitoring import gather
+
+
+def main(since: str, into: str) -> int:
+    """Write the page, and print its address. Return 0 whatever the cluster's state. Exit with 1 if
+    the file cannot be written.
+    """
+    began = gather.moment("page", since)
+    cluster = connect.begin("page of")
+    try:
+        print(write(cluster, began, Path(into) if into else None))
+    except OSError as error:
+        connect.die(f"page: {into or error.filename}: {error.strerror}; name another: --into")
+    return 0
+
+
+def write(cluster: Cluster, since: float, path: Path | None = None) -> str:
+    """Write the page since a time (Unix seconds), and return its address. Raises OSError."""
+    path = (path or PROJECT / "build" / f"{cluster.name}.html").resolve()
+    sight = gather.sight(cluster, since)
+    for why in sight.complaints:
+        print(f"standfast: {why}", file=sys.stderr)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(draw.page(gather.config(cluster), sight), "utf-8")
+    return path.as_uri()
+
+
+def serve() -> int:
+    """Serve the page on loopback until Ctrl-C."""
+    cluster, address = connect.cluster(), f"{LOOPBACK}:{Monitor.ports['page']}"
+    try:  # bind before entering a lab's network, which the browser cannot reach
+        server = Server(address, gather.config(cluster), partial(gather.sight, cluster))
+    except Failure as error:
+        connect.die(f"page: {error}; does another `fab page --serve` run?")
+    connect.begin("page of")
+    print(f"http://{address}/  (Ctrl-C ends it)", flush=True)
+    server.serve_forever()
+    return 0

@@ -1,0 +1,30 @@
+"""How a cluster's topics differ from the list that was rendered for its hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from standfast.servers.grants import Grant
+from standfast.servers.quotas import Quota
+from standfast.topics import plan
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.observed.seen import TopicsSeen
+
+
+def differences(
+    sets: Iterable[FileSet], seen: TopicsSeen, brokers: bool = False
+) -> list[plan.Change]:
+    """Return the changes that the topics and the applications' ACLs, quotas and passwords need.
+    `sets` must include a broker's. With `brokers`, unlisted brokers that hold replicas count too.
+    """
+    listed = next(s.files["topics.toml"] for s in sets if s.service == "topics")
+    actual = {
+        topic.name: plan.Actual(tuple(p.replicas for p in topic.partitions), topic.own)
+        for topic in seen.topics.values()
+    }
+    wanted = plan.parse(listed, "topics.toml")
+    denied = plan.not_allowed(wanted.grants, [Grant(*grant) for grant in seen.grants])
+    limited = plan.not_limited(wanted.quotas, [Quota(*k, n) for k, n in seen.quotas.items()])
+    unknown = plan.not_known(wanted.passwords, seen.passwords)
+    strays = plan.unlisted_brokers(wanted, actual) if brokers else []
+    return [*plan.differences(wanted, actual), *denied, *limited, *unknown, *strays]

@@ -1,0 +1,45 @@
+"""`fab add HOST`: a machine that the inventory names becomes a broker, and gets its share."""
+
+from __future__ import annotations
+
+from standfastctl import connect, tasks
+from standfastctl.cluster.reassignment.spread import spread
+from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.reassignment import guardians
+from standfastctl.tasks.reassignment.ending import ending, rate_of
+from standfastctl.tasks.reassignment.movement import Movement, planner
+from standfastctl.tasks.reassignment.screen import show
+from standfastctl.tasks.recovery import ensemble
+
+
+def main(host: str, dry: bool, rate: str, yes: bool) -> int:
+    """Add a host, and return the exit code. `rate` is the throttle, as a size per second."""
+    cluster, console = connect.begin("add to"), tasks.console()
+    # A host that is down for days gets no replica: none could be filled, and none is then missed.
+    there = cluster.there(cluster.hosts)
+    ensemble.chosen(cluster, "add", host, there)
+    movement = Movement(cluster, console, planner(spread, there.values()), rate_of("add", rate))
+    with ending("add", host):
+        seen = movement.look()
+        bare = cluster.hosts[host].broker_id not in seen.registry.brokers
+        if bare:
+            console.print(f"{host} is no broker yet: it is deployed on first")
+            seen = movement.whole(but=cluster.hosts[host])
+        moves = movement.planned(seen)
+        show(console, moves, movement.name, movement.rate)
+        if dry:
+            return 0
+        if (bare or moves) and not tasks.may(cluster, yes, "add", "Go on?"):
+            return 1
+        if bare:
+            deploy(cluster)  # the other machines get files that name it; nothing restarts
+        with Lock(cluster, cluster.present, "an addition") as lock:
+            if guardians.findings(cluster, there.values()):
+                movement.whole()
+                guardians.roll(cluster, lock)  # if it fails, the movement refuses
+            movement.run(lock)
+    console.print(
+        f"{host} holds its share; the other services learn of it by a roll\nnext: fab plan"
+    )
+    return 0

@@ -1,0 +1,111 @@
+"""`fab remove HOST`: the other brokers take over the host's replicas, then the host is stopped."""
+
+from __future__ import annotations
+
+import os
+
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import DATA, FIREWALL, PROGRAMS, ROLLS, SETS, STATE
+from standfastctl.cluster.model import Cluster, Host
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.reassignment.guards import votes
+from standfastctl.cluster.reassignment.spread import drain
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.voters.commands import stop_for_good
+from standfastctl.queries import ask
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.reassignment.ending import ending, rate_of
+from standfastctl.tasks.reassignment.movement import Movement, planner
+from standfastctl.tasks.reassignment.screen import show
+from standfastctl.tasks.recovery import ensemble
+
+STOP = 180.0  # seconds for its services to end
+GONE = 30.0  # seconds for ZooKeeper to drop a stopped broker
+# Remove all that Standfast put on a machine, except packages, users and the consumers' data.
+CLEAN = (
+    f"{{ systemctl stop {FIREWALL} 2>/dev/null && systemctl disable --quiet {FIREWALL} || true; }}",
+    f"find /etc -lname '{SETS}/*' -delete",
+    f"rm -rf {SETS} {PROGRAMS} {ROLLS}",
+    f"test ! -d {DATA} || find {DATA} -mindepth 1 -delete",
+    "systemctl daemon-reload",
+)
+
+
+def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
+    """Remove a host, and return the exit code. `rate` is the throttle, as a size per second."""
+    cluster, console = connect.begin("removal from"), tasks.console()
+    ensemble.chosen(cluster, "remove", host, cluster.hosts)
+    leaving = cluster.hosts[host]
+    if leaving.zookeeper_id:
+        connect.die(f"remove: refused: {host} has a vote in ZooKeeper's ensemble\nnext: another "
+                    "machine votes in its place: docs/machines.md, fab move-voter")  # fmt: skip
+    plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
+    movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
+    with ending("remove", host):
+        _refuse_a_voter(cluster, leaving)
+        seen = movement.look()
+        moves = movement.planned(seen)
+        if leaving.broker_id not in seen.registry.brokers:
+            console.print(f"the broker of {host} is off: the other copies fill its share")
+        show(console, moves, movement.name, movement.rate)
+        if dry:
+            return 0
+        question = f"Drain {host}, stop it{' and delete what is on it' if clean else ''}?"
+        if not tasks.may(cluster, yes, "remove", question):
+            return 1
+        with Lock(cluster, cluster.nodes, "a removal") as lock:
+            movement.run(lock)
+            lock.keep()
+            _refuse_a_voter(cluster, leaving)  # the question and the drain may have taken hours
+            _stop(movement, host, clean)
+    again = "make deploy, and fab roll"
+    if any(sink.on_each_host for sink in cluster.sinks.values()):
+        console.print(f"{host}: what its SQLite sinks hold stays in {STATE}")
+        again = "make deploy, fab roll, and fab refill: it brings the others what those sinks hold"
+    console.print(f"next: take hosts.{host} out of {os.path.relpath(cluster.path)}; {again}")
+    return 0
+
+
+def _refuse_a_voter(cluster: Cluster, host: Host) -> None:
+    """Exit unless the running ensemble says that the host does not vote."""
+    voting = votes(host, snapshot(ask.everything(cluster, {}, ("voters",))).voters)
+    if voting is None:
+        connect.die("remove: refused: ZooKeeper has no leader to say who votes\nnext: fab status")
+    if voting:
+        connect.die(
+            f"remove: refused: {host.name} still votes in the running ensemble, though not in the "
+            f"inventory\nnext: fab move-voter, then fab remove {host.name}"
+        )
+
+
+def _runs(movement: Movement, host: str) -> str:
+    """Return why the host's broker may still run, or "" if it is seen to be gone."""
+    seen = movement.look()
+    if movement.cluster.hosts[host].broker_id in seen.registry.brokers:
+        return "it is still registered"
+    return seen.registry.complaint or ("" if seen.broker(host).complaint else "it still answers")
+
+
+def _stop(movement: Movement, host: str, clean: bool) -> None:
+    """Stop a host's services for good, consumers first. Raises OSError if one does not stop, or
+    the host cannot be reached while there is something to do on it.
+    """
+    cluster, console = movement.cluster, movement.console
+    try:
+        there = connect.run(cluster, host, sh(f"ls {SETS} 2>/dev/null || true")).split()
+    except OSError as error:
+        if why := _runs(movement, host):
+            raise OSError(f"{error}\nits broker is drained, but not stopped: {why}") from None
+        if clean:
+            hint = "if it is dead for good, leave --clean out"
+            raise OSError(f"{error}\nnothing was deleted there; {hint}") from None
+        console.print(f"{error}\n{host} must stay off, or be wiped")
+        return
+    for service, unit in reversed(cluster.units(host).items()):
+        if service in there:
+            connect.run(cluster, host, sh(stop_for_good(unit)), STOP)
+    ensemble.until(lambda: _runs(movement, host), GONE, f"the broker of {host} to be gone")
+    console.print(f"{host}: its services are stopped, and start no more")
+    if clean:
+        connect.run(cluster, host, sh(*CLEAN), STOP)
+        console.print(f"{host}: Standfast's files and the broker's copies are deleted")

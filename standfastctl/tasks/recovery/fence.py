@@ -1,0 +1,31 @@
+"""A machine that is not to come back is switched off, by the inventory's `fence` command."""
+
+from __future__ import annotations
+
+import subprocess
+
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.paths import PROJECT
+
+SECONDS = 60.0  # for a fence command
+
+
+def switch_off(cluster: Cluster, name: str, task: str) -> None:
+    """Run a machine's fence command. Exit with 1 if it fails, because the machine may then still be
+    running.
+    """
+    try:
+        done = subprocess.run(
+            cluster.nodes[name].fence, cwd=PROJECT, capture_output=True, text=True,
+            timeout=SECONDS, stdin=subprocess.DEVNULL,
+        )  # fmt: skip
+        why = f"ended with {done.returncode}: {(done.stderr or done.stdout).strip()[-300:]}"
+        if done.returncode == 0:
+            return
+    except (OSError, subprocess.TimeoutExpired) as error:
+        why = str(error)
+    section = "hosts" if name in cluster.hosts else "witnesses"
+    by_hand = f"mend it, or switch {name} off by hand, and take {section}.{name}.fence out"
+    what = f"{name} could not be fenced: its command {why}"
+    connect.die(f"{task}: stopped, the cluster was not touched: {what}\nnext: {by_hand}")

@@ -1,0 +1,282 @@
+"""`fab last-stand HOST`: narrow ZooKeeper's ensemble to the surviving voters, a minority.
+
+Only an operator starts this: it is safe only while the other machines stay off. The task shows what
+it knows and what it cannot know. It has those machines switched off (by the inventory's `fence`
+commands, or on the operator's word for each), copies ZooKeeper's data, and narrows the ensemble.
+The guardian then sees a single broker, and lets it take writes alone.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+
+from rich.console import Console
+from rich.text import Text
+
+from standfast.servers import questions, registered
+from standfast.servers.ask import registry
+from standfast.servers.deregister import deregister_at
+from standfastctl import connect, tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Narrowed
+from standfastctl.cluster.observed.snapshot import LAST_STAND
+from standfastctl.cluster.recovery.ensemble import (
+    Narrow,
+    Refused,
+    Sight,
+    elsewhere,
+    following,
+    last_stand,
+    record_of,
+)
+from standfastctl.cluster.words import Places, listed, places
+from standfastctl.tasks.lock import Lock, ending
+from standfastctl.tasks.recovery import ensemble
+from standfastctl.tasks.recovery.fence import switch_off
+
+WRITES = 60.0  # seconds for the brokers that are left to take writes
+ANSWER = 3.0  # seconds for a broker to say what it knows
+OFF = (  # the hint when there is no terminal to ask at
+    "name the machines that are switched off and will stay so: --off kafka1,kafka2 (with fence "
+    "commands for all: --yes)"
+)
+
+
+def main(host: str, off: str, yes: bool) -> int:
+    """Begin a last stand. Return the exit code: 0 the survivors take writes, 1 not, 2 wrong usage,
+    130 Ctrl-C.
+    """
+    cluster, console = connect.begin("last stand of"), tasks.console()
+    ensemble.chosen(cluster, "last-stand", host, cluster.voters)
+    words = [word.strip() for word in off.split(",") if word.strip()]
+    for word in words:
+        ensemble.chosen(cluster, "last-stand: --off", word, cluster.voters)
+    with ending("last-stand", f"fab last-stand {host}"):
+        seen = ensemble.look(cluster)
+        with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a last stand"):
+            return _begin(cluster, console, host, words, yes, seen)
+
+
+def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> None:
+    """Narrow the ensemble to `holders`, under the caller's lock. The caller vouches that every
+    other member is destroyed or has no data. Raises OSError.
+    """
+    seen = ensemble.look(cluster)
+    counted = {name: at for name, at in seen.items() if name in holders or at.mode}
+    intact = (name for name in holders if not seen[name].fault)
+    plan = last_stand(cluster, next(intact, holders[0]), counted)
+    if isinstance(plan, Refused) or plan.dead:
+        raise OSError(plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer")
+    console.print(
+        f"ZooKeeper goes on with the data of {listed(plan.voters)}. What was acknowledged while "
+        "no surviving broker was in sync is lost: fab audit --ledger names it"
+    )
+    _narrow(cluster, console, _record(cluster, plan), seen)
+
+
+def _begin(
+    cluster: Cluster,
+    console: Console,
+    host: str,
+    off: list[str],
+    yes: bool,
+    seen: Mapping[str, Sight],
+) -> int:
+    record = record_of(seen)
+    if record and all(not seen[name].complaint for name in _names(cluster, record)):
+        if forks := elsewhere(record, seen):
+            ensemble.refuse("last-stand", forks)
+    else:  # with a record, an interrupted last stand is finished
+        record = _agreed(cluster, console, host, off, yes, seen)
+    _narrow(cluster, console, record, seen)
+    console.print(f"next: {following(cluster, record.voters)}")
+    return 0
+
+
+def _agreed(
+    cluster: Cluster,
+    console: Console,
+    host: str,
+    off: list[str],
+    yes: bool,
+    seen: Mapping[str, Sight],
+) -> Narrowed:
+    """Return the record of a new last stand once the silent machines are off; or exit."""
+    plan = last_stand(cluster, host, seen)
+    if isinstance(plan, Refused):
+        ensemble.refuse("last-stand", plan)
+    if wrong := [name for name in off if name not in plan.dead]:
+        why = f"--off names {listed(wrong)}, which answers: it is not off"
+        ensemble.refuse("last-stand", Refused(why, "fab status: it says who answers"))
+    show(console, cluster, plan)
+    _fenced(cluster, console, plan, off, yes)
+    after = last_stand(cluster, host, ensemble.look(cluster), fenced=True)
+    if not isinstance(after, Narrow) or after.dead != plan.dead:
+        why = after.why if isinstance(after, Refused) else f"now {listed(after.dead)} are dead"
+        connect.die(f"last-stand: stopped, it changed meanwhile: {why}\nnext: fab status")
+    return _record(cluster, plan)
+
+
+def _record(cluster: Cluster, plan: Narrow) -> Narrowed:
+    numbers = tuple(sorted(cluster.voters[name].zookeeper_id for name in plan.voters))
+    return Narrowed(numbers, time.time(), ensemble.me(), plan.epoch, plan.zxid)
+
+
+def _narrow(
+    cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[str, Sight]
+) -> None:
+    inside = _names(cluster, record)
+    began = time.monotonic()
+    done = [n for n in inside if seen[n].members == frozenset(record.voters) and seen[n].record]
+    for name in inside:
+        if name not in done:
+            console.print(f"{name}: ZooKeeper's data are copied, its ensemble is narrowed")
+            ensemble.narrow(cluster, name, record)
+    for name in inside:
+        ensemble.serves(cluster, name, record.voters)
+    console.print(f"ZooKeeper serves on {listed(inside)} ({time.monotonic() - began:.0f} s)")
+    alive = _brokers(cluster, inside, [name for name, at in seen.items() if at.complaint])
+    if not alive:
+        console.print("no broker answers: nothing takes writes until one is back")
+        return
+    servers = [f"{cluster.voters[name].address}:{cluster.ports.zookeeper}" for name in inside]
+    _deregister(cluster, servers[0], alive, record)
+    writing(cluster, servers, alive, again=len(done) == len(inside))
+    console.print(f"{listed(alive)} {'takes' if len(alive) == 1 else 'take'} writes "
+                  f"({time.monotonic() - began:.0f} s)")  # fmt: skip
+    left = _left_offline(cluster, alive)
+    if left:
+        console.print(Text(f"offline until a host of their in-sync set is back: {places(left)}",
+                           "red"))  # fmt: skip
+        console.print("where that host is destroyed: fab rescue shows what the others hold")
+
+
+def _names(cluster: Cluster, record: Narrowed) -> list[str]:
+    numbers = {v.zookeeper_id: name for name, v in cluster.voters.items()}
+    return [numbers[n] for n in record.voters if n in numbers]
+
+
+def _brokers(cluster: Cluster, voters: Collection[str], dead: Collection[str]) -> list[str]:
+    """Return the hosts whose brokers go on: the hosts of the surviving `voters`, and the others
+    whose broker answers. The `dead` are not asked.
+    """
+    others = {n: at for n, at in cluster.brokers.items() if n not in (*voters, *dead)}
+    answering = questions.each(questions.kafka_metadata, others, ANSWER) if others else {}
+    return [*(name for name in voters if name in cluster.hosts), *answering]
+
+
+def _deregister(cluster: Cluster, server: str, alive: list[str], record: Narrowed) -> None:
+    """Delete the dead brokers' registrations, to save waiting for their sessions to expire. If this
+    fails, the sessions still expire.
+    """
+    for host in cluster.hosts.values():
+        if host.name not in alive:
+            with suppress(*registered.errors()):
+                address = f"{host.address}:{cluster.ports.kafka}"
+                deregister_at(server, host.broker_id, address, record.since)
+
+
+def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool = False) -> None:
+    """Wait until these brokers are registered and, if there is only one, it takes writes alone.
+    `voters` are the addresses to ask. `again` says that the last stand began earlier, so other
+    brokers may have come back.
+    """
+    wanted = {cluster.hosts[name].broker_id for name in alive}
+
+    def there() -> str:
+        found = registry(voters)
+        if "complaint" in found:
+            return str(found["complaint"])
+        nodes = found["nodes"]
+        brokers = {int(path.rpartition("/")[2]) for path in nodes if path.startswith("/brokers/")}
+        if again and wanted < brokers:
+            return ""
+        if brokers != wanted:  # a dead one's registration ends with its session
+            return f"registered: {sorted(brokers) or 'nobody'}"
+        if len(wanted) == 1 and LAST_STAND not in nodes:
+            return "its guardian has not lowered min ISR yet"
+        return ""
+
+    ensemble.until(there, WRITES, f"{listed(alive)} to take writes")
+
+
+# --- what is shown, and asked ---
+
+
+def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
+    """Print the surviving and the silent voters, the partitions in sync, and what is unknown."""
+    hosts = _brokers(cluster, plan.voters, plan.dead)
+    console.print(f"left:    {listed(plan.voters)}, ZooKeeper's data up to epoch {plan.epoch}")
+    console.print(f"silent:  {listed(plan.dead) or 'none'}")
+    told = _told(cluster, hosts)
+    if told is None:
+        console.print(f"unknown: which partitions are in sync on {listed(hosts)}: "
+                      "no broker there answers")  # fmt: skip
+    else:
+        sync, out = told
+        console.print(f"in sync: {_count(sync)} of {_count(sync) + _count(out)} partitions on "
+                      f"{listed(hosts)}, as far as its broker was told")  # fmt: skip
+        if out:
+            console.print(Text(f"these stay offline: {places(out)}", "red"))
+    console.print(
+        "unknown: whether the silent ones took another change before they died; it would be lost.\n"
+        "         While this lasts they must stay off: together they would be a second cluster.",
+    )
+
+
+def _told(cluster: Cluster, hosts: list[str]) -> tuple[Places, Places] | None:
+    """Return the partitions that are in sync on these hosts and those that are not, by the metadata
+    of a broker there. Return None if no such broker answers.
+    """
+    alive = {cluster.hosts[name].broker_id for name in hosts}
+    for name in hosts:
+        address = f"{cluster.hosts[name].address}:{cluster.ports.kafka}"
+        try:
+            found = questions.kafka_partitions(address, ANSWER)
+        except OSError:
+            continue
+        sync: Places = {}
+        out: Places = {}
+        for partition, state in sorted(found.items()):
+            topic, _, number = partition.rpartition("-")
+            into = sync if alive & set(state.isr) else out
+            into.setdefault(topic, []).append(int(number))
+        return sync, {topic: sorted(of) for topic, of in out.items()}
+    return None
+
+
+def _left_offline(cluster: Cluster, alive: list[str]) -> Places:
+    """Return the partitions that have no in-sync replica on the `alive` hosts."""
+    told = _told(cluster, alive)
+    return told[1] if told else {}
+
+
+def _count(found: Places) -> int:
+    return sum(map(len, found.values()))
+
+
+def _fenced(cluster: Cluster, console: Console, plan: Narrow, off: list[str], yes: bool) -> None:
+    """Make sure that each dead machine is off, by its fence command or the operator's word; or
+    exit. No fence command runs before the operator has answered every question.
+    """
+    by_hand = [name for name in plan.dead if not cluster.voters[name].fence]
+    if by_hand and sorted(off) not in (sorted(by_hand), sorted(plan.dead)):
+        if off:
+            missing = [name for name in by_hand if name not in off]
+            why = f"--off does not name {listed(missing)}, which is silent as well"
+            ensemble.refuse("last-stand", Refused(why, f"--off {','.join(by_hand)}, if they are"))
+        count = len(by_hand)
+        prompt = f"type the names of those that are switched off and will stay so ({count}): "
+        if not tasks.typed("last-stand", prompt, by_hand, OFF):
+            connect.die("last-stand: not those that are silent; nothing was changed")
+    fences = {n: cluster.voters[n].fence for n in plan.dead if cluster.voters[n].fence}
+    for name, command in fences.items():
+        console.print(Text(f"{name}: {' '.join(command)}"))
+    question = f"switch {listed(fences)} off with that, and go on? [yes/no] "
+    if fences and not (yes or tasks.typed("last-stand", question, ["yes"], OFF)):
+        connect.die("last-stand: nothing was changed")
+    for name in fences:
+        switch_off(cluster, name, "last-stand")
+        console.print(f"{name}: is off")

@@ -1,0 +1,42 @@
+"""What `fab rescue` shows of the partitions without a leader."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from rich.console import Console
+from rich.table import Table
+
+from standfastctl.cluster.recovery.partitions import Stranded
+from standfastctl.cluster.words import listed
+
+
+def show(console: Console, found: Iterable[Stranded]) -> None:
+    """Print a table of every replica of every stranded partition."""
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    for name in ("partition", "host", "in sync", "last epoch", "end offset", "acknowledged to"):
+        table.add_column(name, justify="left" if name in ("partition", "host") else "right")
+    table.add_column("")
+    for one in found:
+        for host in one.replicas:
+            copy = one.copies.get(host)
+            sync = "yes" if host in one.isr else "no"
+            if copy is None:
+                why = one.silent.get(host, "was not asked")
+                table.add_row(one.name, host, sync, "?", "?", "?", why)
+                continue
+            known = (str(copy.epoch), f"{copy.end:,}") if copy.end or not copy.fault else ("?", "?")
+            table.add_row(one.name, host, sync, *known, f"{copy.high:,}", copy.fault)
+    console.print(table)
+
+
+def last_chance(console: Console, found: Iterable[Stranded]) -> None:
+    """Name the absent hosts whose disks would still save every record."""
+    away = {host for one in found for host in one.isr if host not in {*one.alive, *one.copies}}
+    hosts = sorted(away)
+    if not hosts:
+        return
+    console.print(
+        f"while a disk of {listed(hosts)} can still be read, nothing is lost: switch it on, or put "
+        "the disk into a new machine of its name"
+    )

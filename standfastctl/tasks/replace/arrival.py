@@ -1,0 +1,79 @@
+"""What must hold before anything is installed on a new machine: it is fit for the promise, and the
+machine that it replaces is off.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Sequence
+from functools import partial
+
+from rich.console import Console
+
+from standfastctl import connect, tasks
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.replace import decide
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.words import listed
+from standfastctl.paths import PROJECT
+from standfastctl.tasks.recovery.fence import switch_off
+
+PYTHON = 600.0  # seconds for apt to bring Python
+ALONE = "with --off you say that the old machine is switched off, and will stay so"
+
+
+def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str) -> None:
+    """Run the preflight, and exit if one of the machines is not fit. `again` is the command that
+    goes on. Raises OSError.
+    """
+    console.print(f"{listed(names)}: is it fit for what is promised?")
+    install = (
+        "command -v python3 >/dev/null || { apt-get -q update && DEBIAN_FRONTEND=noninteractive"
+        " apt-get -qy --no-install-recommends install python3; } >/dev/null"
+    )
+    tasks.all_of(tasks.run_on(cluster, names, sh(install), PYTHON))
+    command = [sys.executable, "-m", "standfastctl.verify.preflight", "--json"]
+    done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True)
+    try:
+        found = json.loads(done.stdout)
+    except ValueError:
+        raise OSError(f"the preflight says: {done.stderr.strip()}") from None
+    wrong = [r for r in found if r["machine"] in names and r["outcome"] == "failed"]
+    for result in wrong:
+        console.print(f"{result['machine']}: {result['check']}: {result['text']}")
+    if wrong:
+        unfit = listed(sorted({result["machine"] for result in wrong}))
+        connect.die(f"replace: {unfit} is not fit, and nothing was deployed there\n"
+                    f"next: mend that; then {again}")  # fmt: skip
+    sizes, _ = tasks.split(connect.each(cluster.present, partial(_size, cluster)))
+    for name in filter(sizes.__contains__, names):
+        section = cluster.hosts if name in cluster.hosts else cluster.witnesses
+        others = (size for n, size in sizes.items() if n in section and n not in names)
+        if said := decide.smaller(sizes[name], others):
+            console.print(f"{name}: {said}", style="yellow")
+
+
+def old_is_off(cluster: Cluster, console: Console, name: str, word: bool, yes: bool) -> None:
+    """Make sure that the old machine is off: by its fence, or the operator's `word`; or exit."""
+    fence = cluster.nodes[name].fence
+    if fence and not word:
+        console.print(f"{name}: {' '.join(fence)}")
+        question = "switch the old machine off with that? (no, if it is the new one's) [yes/no] "
+        if not (yes or tasks.typed("replace", question, ["yes"], ALONE)):
+            connect.die("replace: nothing was changed; where the old one is off: --off")
+        switch_off(cluster, name, "replace")
+        connect.run(cluster, name, "true")  # check that the fence spared the new one
+    elif not word:
+        question = f"type {name} if the old machine is switched off, and will stay so: "
+        if not tasks.typed("replace", question, [name], ALONE):
+            connect.die("replace: nothing was changed")
+
+
+def _size(cluster: Cluster, name: str) -> decide.Size:
+    """Return a machine's cores and memory. Raises OSError."""
+    cores, memory = connect.run(
+        cluster, name, sh("nproc", "grep MemTotal: /proc/meminfo")
+    ).splitlines()
+    return decide.Size(int(cores), 1024 * int(memory.split()[1]))

@@ -1,0 +1,269 @@
+"""`fab replace HOST,…`: bare machines take the places of those that died for good.
+
+A new machine takes the old one's name and ids. The inventory says whether its address is new.
+Each step checks whether it is due, so an interrupted command resumes when it is run again. A record
+on the new machine's disk tells it from the old one; that record is removed last.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+
+from rich.console import Console
+
+from standfast.supervision import turns
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import REPLACEMENT, STATE
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.recovery import losses
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.recovery.under_way import last_stand, narrowed
+from standfastctl.cluster.replace import decide
+from standfastctl.cluster.replace.route import Route, Wait, command, hopeless, route
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.words import listed, places
+from standfastctl.paths import PROJECT
+from standfastctl.queries import ask
+from standfastctl.tasks.audit import audit as auditing
+from standfastctl.tasks.audit import refill
+from standfastctl.tasks.audit.screen import show
+from standfastctl.tasks.deploy import Part, deploy
+from standfastctl.tasks.lock import Held, Lock, me
+from standfastctl.tasks.reassignment.ending import rate_of
+from standfastctl.tasks.reassignment.throttle import lift, throttled
+from standfastctl.tasks.recovery import ensemble, rejoin, rescue
+from standfastctl.tasks.recovery.last_stand import narrow_to
+from standfastctl.tasks.replace import arrival, copies, host_key
+from standfastctl.tasks.roll.dynamic import Declined, elect_preferred
+from standfastctl.tasks.roll.roll import Roll
+
+GONE = 30.0  # seconds for the old machine's sessions to end
+SETTLES = 180.0  # seconds for leaders and consumers to be where they belong
+ROLLED = 180  # seconds that a process may take to be healthy again
+
+
+def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = False) -> int:
+    """Replace the machines that `host` lists. Return the exit code: 0 they are back, 1 not, 2 wrong
+    usage, 130 Ctrl-C.
+    """
+    cluster, console = connect.begin("replacement in"), tasks.console()
+    names = list(dict.fromkeys(word.strip() for word in host.split(",")))
+    for name in names:
+        if name in cluster.databases:
+            why = "is a database's machine, and PostgreSQL's own backup is what brings it back"
+            connect.die(f"replace: {name} {why}", code=2)
+        ensemble.chosen(cluster, "replace", name, cluster.present)
+    limit, again = rate_of("replace", rate), command(names, cluster.without, discard)
+    try:
+        lock = Lock(cluster, cluster.present, "a replacement")
+        return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)
+    except Held as error:
+        connect.die(f"replace: {error}")
+    except (OSError, Declined) as error:
+        connect.die(f"replace: {error}\nnext: {again} goes on from here")
+    except KeyboardInterrupt:
+        connect.die(f"replace: interrupted; {again} goes on from here", code=130)
+
+
+class Replacement:
+    """The replacement of some machines; `rate` is in bytes a second. Methods raise OSError."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        console: Console,
+        names: Sequence[str],
+        rate: int,
+        lock: Lock,
+        discard: bool = False,
+    ) -> None:
+        self.cluster, self.console, self.names = cluster, console, list(names)
+        self.rate, self.lock, self.discard = rate, lock, discard
+        self.sets = tasks.rendered(cluster)
+
+    def run(self, off: bool, key: str, yes: bool) -> int:
+        """Replace the machines, and return the exit code as `main` does."""
+        self.route(self.look())
+        for name in self.names:
+            host_key.take(self.cluster, self.console, name, key)
+        with self.lock:  # not sooner: if every machine is new, none could be locked
+            return self.locked(off, yes)
+
+    def locked(self, off: bool, yes: bool) -> int:
+        """Go on from the host keys."""
+        began, seen = time.monotonic(), self.look()
+        todo = [name for name in self.names if not losses.is_begun(seen, name)]
+        new = [name for name in todo if name in losses.never_deployed(self.cluster, seen)]
+        for name in (name for name in todo if name not in new):
+            if why := seen.silence(name):
+                raise OSError(f"{name}: {why}")
+            self.console.print(f"{name}: Standfast runs there, and no replacement is under way")
+            self.names.remove(name)
+        if not self.names:
+            print("nothing to replace; next: fab status")
+            return 0
+        self.route(seen)
+        if new:
+            self.admit(new, off, yes)
+        if self.route(seen := self.look(), SETTLES) is Route.NARROW:
+            narrow_to(self.cluster, self.console, losses.holders(self.cluster, seen))
+        code = self.follow(self.route(self.look(), SETTLES))
+        self.say(f"done, {time.monotonic() - began:.0f} s after the command began")
+        return code
+
+    def follow(self, how: Route) -> int:
+        """Install the new machines by that route, and return the exit code."""
+        if how is Route.JOIN:
+            return self.join()
+        if how is Route.NARROW:
+            raise OSError("the narrowed ensemble has lost its leader")
+        self.put_voters_aside()
+        if how is Route.RESTORE:
+            deploy(self.cluster, part=Part.FILES)
+            self.forget()
+            print("next: fab restore FILE, with the newest backup; without one: fab restore none")
+            return 1
+        self.forget()  # from here on it is a first deploy, which `make deploy` resumes
+        deploy(self.cluster)
+        self.console.print("the cluster began empty: restart the applications")
+        return self.verify()
+
+    def join(self) -> int:
+        """Bring the new machines into a cluster that has a quorum, and return the exit code."""
+        seen = self.look()
+        hosts = [host for name, host in self.cluster.hosts.items() if name in self.names]
+        addresses = [self.cluster.nodes[name].address for name in self.names]
+        others = {name: of for name, of in seen.machines.items() if name not in self.names}
+        moved = any(decide.unknown(address, self.sets, others) for address in addresses)
+        everywhere = moved or decide.shut_out(self.sets, others)
+        if lost := hopeless(self.cluster, self.names, seen):
+            rescue.begin_empty(self.cluster, lost)
+            self.console.print(f"{places(lost)} begins empty")
+        with throttled(self.cluster, decide.copied(seen.topics, hosts), self.rate):
+            self.deploy(Part.SERVICES, everywhere)
+            self.rejoin()
+            for host in hosts:
+                copies.fill(self.cluster, self.console, host)
+            # Kafka writes a topic's settings whole: removing the throttle could undo the guardian.
+            seen = self.settle()
+        if left := lift(self.cluster):
+            raise OSError(f"whether a limit for its copies is left is not known: {left[0]}")
+        whole = not (last_stand(seen) or narrowed(seen.machines.values()))
+        if whole:
+            self.deploy(Part.ALL)
+        if whole and moved and (code := self.roll()):
+            return code
+        code = self.sinks() if hosts else 0
+        self.forget()
+        if whole:
+            return self.verify() or code
+        print("the other machines are not back yet; next: fab status")
+        return code
+
+    def say(self, what: str) -> None:
+        """A line about the machines."""
+        self.console.print(f"{listed(self.names)}: {what}")
+
+    def look(self) -> Snapshot:
+        """Take a snapshot of the cluster's servers and machines."""
+        return snapshot(ask.everything(self.cluster, self.sets, disks=False))
+
+    def route(self, seen: Snapshot, seconds: float = 0) -> Route:
+        """Return the route, or exit with its refusal. Waits `seconds` for the others to heal."""
+        for _ in turns(seconds, ensemble.EVERY):
+            how = route(self.cluster, self.names, seen, self.discard)
+            if not (seconds and isinstance(how, Wait)):
+                break
+            seen = self.look()
+        if isinstance(how, Refused) and seconds:
+            connect.die(f"replace: stopped before the deploy: {how.why}\nnext: {how.next}")
+        if isinstance(how, Refused):
+            ensemble.refuse("replace", how)
+        return how
+
+    def admit(self, new: Sequence[str], off: bool, yes: bool) -> None:
+        """Check the bare machines, see the old ones gone, and write the record on the new ones."""
+        again = command(self.names, self.cluster.without, self.discard)
+        arrival.measure(self.cluster, self.console, new, again)
+        for name in new:
+            arrival.old_is_off(self.cluster, self.console, name, off, yes)
+        gone = f"the old {listed(new)} to be gone"
+        ensemble.until(lambda: decide.lives(self.cluster, new, self.look()), GONE, gone)
+        content = shlex.quote(json.dumps({"since": time.time(), "by": me()}))
+        write = sh(f"mkdir -p {STATE}", f"echo {content} > {REPLACEMENT}", f"sync {REPLACEMENT}")
+        tasks.all_of(tasks.run_on(self.cluster, new, write))
+
+    def forget(self) -> None:
+        """Remove the records: the machines are members like the others."""
+        tasks.all_of(tasks.run_on(self.cluster, self.names, f"rm -f {REPLACEMENT}"))
+
+    def put_voters_aside(self) -> None:
+        """Put aside the data that voters still hold: they describe logs that are gone or newer."""
+        for name, machine in self.look().machines.items():
+            if name in self.cluster.voters and machine.set_of("zookeeper").current:
+                ensemble.step(self.cluster, name, "wipe")
+                ensemble.step(self.cluster, name, "whole")
+
+    def deploy(self, part: Part, everywhere: bool = False) -> None:
+        """Deploy on the new machines that need it, or on all machines with `everywhere`."""
+        seen = self.look().machines
+        due = [
+            n for n in self.names if not (n in seen and decide.provisioned(seen[n], self.sets[n]))
+        ]
+        if due or everywhere:
+            self.say("is deployed on")
+            deploy(self.cluster, only=() if everywhere else due, part=part)
+
+    def rejoin(self) -> None:
+        """Bring the new voters into a narrowed ensemble: first those that it counts on already."""
+        seen = self.look()
+        if not narrowed(seen.machines.values()):
+            return
+        members = losses.members(self.cluster, seen)
+        voters = [name for name in self.names if name in self.cluster.voters]
+        for name in sorted(voters, key=lambda name: name not in members):
+            if narrowed(self.look().machines.values()):
+                rejoin.widen(self.cluster, self.console, name)
+
+    def roll(self) -> int:
+        """Let the others learn the new address, one after the other."""
+        self.say("has a new address: the others learn it by a roll")
+        return Roll(self.cluster, self.sets, lambda _: True, ROLLED, self.lock).run(yes=True)
+
+    def settle(self) -> Snapshot:
+        """Wait until the new machines' processes run, each partition has its preferred leader, and
+        the guardian has restored what it can. Return the last snapshot.
+        """
+        for _ in turns(SETTLES, ensemble.EVERY):
+            seen = self.look()
+            elect_preferred(self.cluster, seen.topics)
+            if not (lacks := decide.unsettled(self.cluster, self.names, seen)):
+                return seen
+        raise OSError(f"waited {SETTLES:.0f} s in vain for {listed(self.names)}: {lacks}")
+
+    def sinks(self) -> int:
+        """Report and refill the records lost with the hosts' parts of each sink. Return 0 or 1."""
+        code = 0
+        for name in filter(self.cluster.in_parts, self.cluster.collectors):
+            found, end = auditing.audit(self.cluster, name), time.monotonic() + SETTLES
+            # A group's coordinator that has just moved may not answer at once.
+            while found.audits[name].unasked and time.monotonic() < end:
+                found = auditing.audit(self.cluster, name)
+            show(self.console, found)
+            if found.audits[name].unasked:
+                raise OSError(f"not every host could be asked what {name} lacks")
+            if missing := found.count("missing"):
+                self.say(f"{missing:,} records of {name} went with its disk; the log has them")
+                code = refill.bring_all(self.cluster, self.console, found, missing, 0.0) or code
+        return code
+
+    def verify(self) -> int:
+        """`make verify`; returns its exit code."""
+        return subprocess.run([sys.executable, "-m", "standfastctl.verify"], cwd=PROJECT).returncode

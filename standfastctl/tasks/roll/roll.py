@@ -1,0 +1,297 @@
+"""Make live what a deploy staged: one process at a time, a gate before it and a gate after it.
+
+The roll is a plain loop. Each turn looks at the cluster anew and takes the first step that is due.
+All state is on the hosts, so an interrupted roll resumes where it stopped. Any doubt stops the
+roll. step.py carries out a single step.
+"""
+
+from __future__ import annotations
+
+import signal
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+
+from standfastctl import connect
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.observed.seen import SetSeen, Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.plan import last_stand
+from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll.due import Due, due, following, not_staged
+from standfastctl.cluster.roll.without import held_back, waits
+from standfastctl.cluster.status.explain import open_ports, serves, unreached
+from standfastctl.cluster.words import listed
+from standfastctl.queries import ask
+from standfastctl.tasks import agreed, rendered
+from standfastctl.tasks.lock import Held, Lock
+from standfastctl.tasks.roll.journal import Journal, durations
+from standfastctl.tasks.roll.prune import old
+from standfastctl.tasks.roll.screen import View, names, names_of, since
+from standfastctl.tasks.roll.step import EVERY, SERVERS, Stepper, Stopped
+
+GATE = 30.0  # seconds for a gate to open
+
+
+def main(only: str, yes: bool, wait: int) -> int:
+    """Roll, and return the exit code: 0 all is live, 1 stopped, 2 wrong usage, 130 Ctrl-C."""
+    cluster = connect.begin("roll")
+    chosen = _chosen(cluster, only)
+    if wait < 1:
+        connect.die(f"roll: --wait must be at least 1 second, is {wait}", code=2)
+    sets = rendered(cluster)
+    try:
+        with Lock(cluster, cluster.present, "a roll") as lock:
+            return Roll(cluster, sets, chosen, wait, lock).run(yes)
+    except Held as error:
+        connect.die(f"roll: {error}")
+    except KeyboardInterrupt:
+        print("standfast: roll: left at once; `fab roll` goes on from here", file=sys.stderr)
+        return 130
+
+
+def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
+    """Return a test for the steps that --only selects. Exit with 2 for an unknown name."""
+    words = {word.strip() for word in only.split(",") if word.strip()}
+    hosts = words & set(cluster.present)
+    services = words & set(cluster.services)
+    if "consumers" in words:
+        services |= set(cluster.consumers)
+    unknown = sorted(words - hosts - services - {"consumers"})
+    if unknown:
+        known = ", ".join([*cluster.present, *UNITS, "consumers"])
+        connect.die(f"roll: --only {unknown[0]}: no such host or service; there are {known}", 2)
+    return lambda s: (not hosts or s.host in hosts) and (not services or s.service in services)
+
+
+class Roll:
+    """One roll over one cluster. `fab reboot` and `fab patch` are rolls with steps of their own."""
+
+    task, again = "roll", "fab roll"  # the task's name, and the command that resumes it
+    over = "every process runs what is staged"
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        sets: Mapping[str, Sequence[FileSet]],
+        chosen: Callable[[Due], bool],
+        wait: float,
+        lock: Lock,
+    ) -> None:
+        self.cluster, self.sets, self.chosen, self.wait = cluster, sets, chosen, wait
+        self.lock = lock
+        self.journal = Journal(cluster)
+        self.view = View(durations(cluster.name))
+        self.stepper = Stepper(cluster, sets, wait, self.journal, self.view)
+        self.done: list[Due] = []
+        self.count = 0  # steps still to do
+        self.interrupted = False
+        self.shown: Snapshot | None = None  # the look that the table of steps was made from
+        self.fresh: Snapshot | None = None  # the same, for the first gate, if nobody was asked
+
+    # --- the loop ---
+
+    def run(self, yes: bool) -> int:
+        """Run the roll, and return the exit code as `main` does."""
+        seen = self.look()
+        holes = _holes(seen)
+        for name, why in holes.items():
+            self.view.say(f"{name}: {why}", "yellow")
+        self.refuse(seen)
+        steps = self.order(seen)
+        waiting = self.held_back(seen)
+        if not steps and not seen.machines:
+            connect.die(f"{self.task}: no machine could be asked; next: fab status")
+        if not steps and holes:
+            print(f"what is due on {listed(holes)} is not known; elsewhere {self.over}")
+            return 1
+        if not steps and waiting:
+            return 1
+        if not steps:
+            print(f"nothing to {self.task}: {self.over}")
+            return 0
+        self.view.table(steps)
+        self.shown = seen
+        if yes or self.cluster.is_lab:
+            self.fresh = seen
+        elif not agreed(self.task, "Go on?"):
+            return 1
+        began = time.monotonic()
+        begins = f"a {self.task} of {len(steps)} begins: {names(steps)}"
+        self.journal.write("begin", begins, **self.noted())
+        try:
+            with self.view, self.finishing():
+                while step := self.next():
+                    self.take(step)
+                    if self.interrupted:
+                        raise KeyboardInterrupt
+        except Stopped as stop:
+            return self.stopped(stop, since(began))
+        except KeyboardInterrupt:
+            left = self.left()
+            self.journal.write("stopped", f"interrupted, {len(left)} left")
+            words = f"{names(left)} left; {self.again} goes on from there"
+            print(
+                f"standfast: {self.task}: interrupted, {words if left else 'nothing left'}",
+                file=sys.stderr,
+            )
+            return 130
+        ends = f"the {self.task} is done: {len(self.done)} in {since(began)}"
+        self.journal.write("end", ends, **self.noted())
+        self.view.say(f"done: {len(self.done)} in {since(began)}", "green")
+        for why in old(self.cluster, self.last.machines).values():  # files now superfluous
+            print(f"standfast: {self.task}: old files stay: {why}", file=sys.stderr)
+        holes = _holes(self.last)
+        for name, why in holes.items():
+            print(f"standfast: {self.task}: {name} could not be asked ({why}); later: {self.again}")
+        return 1 if holes or self.held_back(self.last) else 0
+
+    def noted(self) -> dict[str, object]:
+        """Return extra fields for the journal's "begin" and "end" entries."""
+        return {}
+
+    def missing(self, seen: Snapshot) -> Iterable[tuple[str, str]]:
+        """Hosts and services whose files a deploy must stage first."""
+        return not_staged(self.sets, seen)
+
+    def due(self, seen: Snapshot) -> Iterable[Due]:
+        """Return every step that is due."""
+        return due(self.cluster, self.sets, seen).values()
+
+    def following(self, left: Sequence[Due], seen: Snapshot) -> Due | None:
+        """Return the first of the steps `left`, or None."""
+        return following(self.cluster, left, seen)
+
+    def look(self) -> Snapshot:
+        """Take a snapshot of every server and machine, and keep it in `last`."""
+        self.last = snapshot(ask.everything(self.cluster, self.sets, (*SERVERS, "overrides")))
+        return self.last
+
+    def refuse(self, seen: Snapshot) -> None:
+        """Exit if the controller cannot reach the servers, a last stand goes on, or the inventory
+        asks for other files than a deploy staged.
+        """
+        if seen.by and serves(seen):  # a roll changes settings and leaders over Kafka's protocol
+            connect.die(f"{self.task}: {unreached(self.cluster)}: {open_ports(self.cluster)}")
+        if found := last_stand.refusals(self.cluster, seen):
+            connect.die("\n".join(f"{self.task}: refused: {one}" for one in found))
+        if missing := self.missing(seen):
+            connect.die(
+                f"roll: the inventory asks for other files than are staged ({names_of(missing)}): "
+                "make deploy, then fab roll"
+            )
+
+    def held_back(self, seen: Snapshot) -> list[str]:
+        """Print and return a sentence on the steps that wait for a machine in --without."""
+        steps = [(s.host, s.service) for s in self.due(seen) if self.chosen(s) and not s.down]
+        found = held_back(self.cluster, seen.topics, steps)
+        for sentence in found:
+            self.view.say(sentence, "yellow")
+        return found
+
+    def order(self, seen: Snapshot) -> list[Due]:
+        """Return the steps that are due, chosen and possible, in the order that holds now."""
+        left = [
+            step
+            for step in self.due(seen)
+            if self.chosen(step)
+            and (step.down or not waits(self.cluster, seen.topics, step.host, step.service))
+        ]
+        ordered = []
+        while step := self.following(left, seen):
+            left.remove(step)
+            ordered.append(step)
+        return ordered
+
+    def next(self) -> Due | None:
+        """Return the next step once its gate is open, or None if none is due. Raises Stopped."""
+        seconds = min(GATE, self.wait)
+        end = time.monotonic() + seconds
+        while True:
+            seen, self.fresh = self.fresh or self.look(), None
+            steps = self.order(seen)
+            if not steps:
+                return None
+            # A step that the operator was not shown comes last, and ends the roll.
+            step = min(steps, key=lambda s: not self.was_shown(s, seen))
+            if not self.was_shown(step, seen):
+                raise Stopped(f"{step.name} is due now, and was not when this {self.task} began")
+            # The kind counts: after a restart, an "apply" step may remove the broker's overrides.
+            if any(
+                (d.host, d.service, d.kind) == (step.host, step.service, step.kind)
+                for d in self.done
+            ):
+                raise Stopped(f"{step.name} is due again though it was made live: who changes it?")
+            self.view.at(step, "waits for its gate", seconds, [s for s in steps if s != step])
+            findings = gates.before(self.cluster, seen, step)
+            if not findings:
+                self.count = len(steps)
+                return step
+            self.view.waits(str(findings[0]))
+            if self.interrupted:
+                raise KeyboardInterrupt
+            if time.monotonic() > end:
+                raise Stopped(f"{step.name} is next, and its gate did not open", findings)
+            time.sleep(EVERY)
+
+    def was_shown(self, step: Due, seen: Snapshot) -> bool:
+        """Whether the step's staged set is the same as when the roll showed its plan."""
+        return self.shown is None or _staged(self.shown, step) == _staged(seen, step)
+
+    def left(self) -> list[Due]:
+        """Look again, and return the steps that are still due."""
+        return self.order(self.look())
+
+    def take(self, step: Due) -> None:
+        """Check that this roll still holds the lock, then take one step. Raises Stopped."""
+        try:
+            self.lock.keep()
+        except Held as error:
+            raise Stopped(str(error)) from None
+        done = len(self.done)
+        self.stepper.take(step, f"{done + 1} of {done + self.count}")
+        self.done.append(step)
+
+    @contextmanager
+    def finishing(self) -> Iterator[None]:
+        """The first Ctrl-C (or SIGTERM) lets the step end; the second leaves at once."""
+
+        def interrupted(number: int, frame: object) -> None:
+            if self.interrupted:
+                raise KeyboardInterrupt
+            self.interrupted = True
+            self.view.say("stops after this step; Ctrl-C again leaves at once", "yellow")
+
+        signals = (signal.SIGINT, signal.SIGTERM)
+        before = [signal.signal(number, interrupted) for number in signals]
+        try:
+            yield
+        finally:
+            for number, handler in zip(signals, before, strict=True):
+                signal.signal(number, handler)
+
+    def stopped(self, stop: Stopped, after: str) -> int:
+        """Say where and why the roll stopped, and how to go on. Exit with 1."""
+        self.journal.write("stopped", str(stop))
+        try:
+            left = self.left()
+        except OSError:
+            left = []
+        lines = [f"{self.task}: stopped after {after}, {len(self.done)} done: {stop}"]
+        lines += [f"  {finding}" for finding in stop.findings]
+        lines.append(f"  not done: {names(left)}" if left else "  nothing else was due")
+        lines.append(f"  next: fab status; when that is mended, {self.again} goes on from here")
+        connect.die("\n".join(lines))
+
+
+def _holes(seen: Snapshot) -> dict[str, str]:
+    """Return, by machine, why its sets or its broker's dynamic settings could not be read."""
+    silent = {name: o.complaint for name, o in seen.overrides.items() if o.complaint}
+    return {**silent, **seen.unasked}
+
+
+def _staged(seen: Snapshot, step: Due) -> str | None:
+    machine = seen.machines.get(step.host)
+    return machine.sets.get(step.service, SetSeen()).staged if machine else None

@@ -1,0 +1,276 @@
+"""One step of a roll: a process is given its new set, and watched until it is well again.
+
+A process that does not recover gets back the set that it was last healthy with.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import NoReturn
+
+from standfast import clients
+from standfastctl import connect
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import AIDES, Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.roll import commands, gates
+from standfastctl.cluster.roll.due import Due
+from standfastctl.queries import ask
+from standfastctl.tasks.roll.dynamic import Declined, alter, elect_preferred
+from standfastctl.tasks.roll.journal import Journal
+from standfastctl.tasks.roll.rejoin import rejoined
+from standfastctl.tasks.roll.screen import QUICK, View
+
+GONE = 30.0  # seconds without an answer over SSH, after which a host is taken for dead
+EVERY = 1.0  # seconds between two looks
+KNOCKS = 4  # looks that may be skipped in a row while a server's port is closed
+READS = 3600.0  # seconds that a start gate may read the log; the usual wait starts after that
+# How many looks in a row must be healthy, by service.
+IN_A_ROW = {"zookeeper": 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
+CONSUMER_IN_A_ROW = 2
+CRASHES = 2  # restarts by systemd after which the roll stops waiting for a process
+DOING = {
+    "restart": "restarting it",
+    "apply": "applying it without a restart",
+    "confirm": "looking whether it is well",
+    "reboot": "rebooting it",
+    "install": "installing them",
+}
+SERVERS = ("machines", "voters", "registry", "brokers", "topics")
+AROUND = (*SERVERS, "groups")
+# Each query costs the servers a TLS handshake, so a look asks only what the gates read. By service:
+# the parts needed to judge the process itself, and those needed to judge the rest.
+ASKED = {
+    "zookeeper": (("machines", "voters"), SERVERS),
+    "kafka": (("machines", "registry", "brokers", "topics"), AROUND),
+    **dict.fromkeys(AIDES, (("machines",), ("machines",))),
+}
+
+
+class Stopped(Exception):
+    """The roll must stop. The message says why, and `findings` has the details."""
+
+    def __init__(self, sentence: str, findings: Sequence[Finding] = ()) -> None:
+        super().__init__(sentence)
+        self.findings = list(findings)
+
+
+class Unwell(Stopped):
+    """A process did not recover, by its own fault. The roll puts its last good set back."""
+
+
+class Stepper:
+    """Takes the steps of one roll."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        sets: Mapping[str, Sequence[FileSet]],
+        wait: float,
+        journal: Journal,
+        view: View,
+    ) -> None:
+        """`wait`: how many seconds a process may take to be well again."""
+        self.cluster, self.sets, self.wait = cluster, sets, wait
+        self.journal, self.view = journal, view
+
+    def take(self, step: Due, count: str) -> None:
+        """Make one process's set live, and wait until all is well. Raises Stopped. `count` is the
+        step's position for the screen: "2 of 5".
+        """
+        began = time.monotonic()
+        why = f" ({'; '.join(step.why)})" if step.why else ""
+        self.view.say(f"{step.name}: {_doing(step)}, {count}")  # the table shows why
+        self.journal.write("step", f"{step.name}: {_doing(step)}{why}", step)
+        try:
+            step = self.begin(step)
+            if step.kind == "restart" and step.service == "kafka" and not step.down:
+                self.view.at(step, "restarts", self.wait)
+                self.rejoined(step, stopping=True)
+            self.settle(step)
+        except Unwell as unwell:
+            unwell.findings += self.last_words(step, began)
+            self.put_back(step, unwell)
+        self.end(step)
+        seconds = time.monotonic() - began
+        self.view.lasted(step.service, seconds)
+        more = {"seconds": round(seconds, 1)} if step.kind not in QUICK else {}
+        ended = "installed" if step.kind == "install" else "healthy"
+        self.journal.write("healthy", f"{step.name}: {ended} after {seconds:.1f} s", step, **more)
+        self.view.say(f"{step.name}: {ended} after {seconds:.1f} s", "green")
+
+    def begin(self, step: Due) -> Due:
+        """Hand a process its new set. Returns the step as it was taken."""
+        if step.kind == "apply":
+            step = self.apply(step)
+        if step.kind == "restart":
+            self.command(step, commands.restart(step.service, step.unit, step.fingerprint))
+        return step
+
+    def end(self, step: Due) -> None:
+        """Note that a process was healthy with its set."""
+        self.forget(step)
+        self.command(step, commands.good(step.service, step.fingerprint))
+
+    def apply(self, step: Due) -> Due:
+        """Apply the change to the running process, and return the step. If Kafka declines a
+        setting, return the step as a restart.
+        """
+        if step.settings:
+            try:
+                alter(self.cluster, self.cluster.hosts[step.host].broker_id, step.settings)
+            except Declined as error:
+                self.view.say(f"{step.name}: Kafka declined ({error}): a restart in its place")
+                return replace(step, kind="restart")
+        self.command(step, commands.applied(step.service, step.fingerprint))
+        return step
+
+    def forget(self, step: Due) -> None:
+        """Delete the broker's old dynamic settings, which Kafka keeps and which would hide the
+        file's. This happens after the restart, so that no old value holds in between.
+        """
+        gone = {name: None for name, value in step.settings.items() if value is None}
+        if step.kind == "restart" and gone:
+            try:
+                alter(self.cluster, self.cluster.hosts[step.host].broker_id, gone)
+            except Declined as error:
+                self.view.say(f"{step.name}: Kafka keeps {', '.join(gone)} ({error})", "yellow")
+
+    def command(self, step: Due, command: str) -> None:
+        """Run a command on the step's host. Raises Stopped on failure: it may have run or not."""
+        try:
+            connect.run(self.cluster, step.host, command, seconds=30)
+        except OSError as error:
+            raise Stopped(f"{step.name}: {error}") from None
+
+    def settle(self, step: Due) -> None:
+        """Wait until the step's process and the cluster are well for several looks in a row.
+
+        Raises Unwell if the process keeps crashing or stays ill, and Stopped for anything else.
+        """
+        asked = began = time.monotonic()
+        self.view.at(step, "waits until it is well", self.wait)
+        wanted = IN_A_ROW.get(step.service, CONSUMER_IN_A_ROW)
+        row, restarts, answered = 0, "", began
+        fewest: int | None = None  # a process that is not restarted now may have crashed long ago
+        first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
+        alone, around = ASKED.get(step.service, (AROUND, AROUND))
+        parts = around
+        while True:
+            looked = time.monotonic()
+            seen = self.look_at(step.host, parts)
+            machine = seen.machines.get(step.host)
+            answered = looked if machine else answered
+            own = gates.after(self.cluster, seen, step, first or seen)
+            whole, parts = parts == around, alone if own else around
+            if not own and not whole:
+                continue  # the process is well: from now on check the rest too
+            rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
+            if first is None and machine and not gates.runs(machine, step) and _readable(seen):
+                first = seen
+            now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
+            row = row + 1 if not own and not rest and restarts in ("", now) else 0
+            restarts = now
+            if now.isdigit():
+                fewest = min(int(now), int(now) if fewest is None else fewest)
+            crashes = int(now) - fewest if now.isdigit() and fewest is not None else 0
+            if row >= wanted:
+                return
+            if not own and rest and step.service == "kafka":
+                elect_preferred(self.cluster, seen.topics)
+            lacks = [*own, *rest]
+            self.view.waits(str(lacks[0]) if lacks else f"{wanted - row} more healthy looks")
+            if machine is None and looked - answered > GONE:
+                raise Stopped(f"{step.host} does not answer any more", own)
+            if own and crashes >= CRASHES:
+                raise Unwell(f"{step.name} does not stay up: started again {crashes} times", own)
+            shown = machine.units.get(step.unit, {}) if machine else {}
+            if shown.get("SubState") == "start-pre" and looked - asked < READS:
+                began = looked  # after a rollback the start gate would read the whole log again
+            elif time.monotonic() - began > self.wait:
+                within = f"within {self.wait:.0f} s"
+                if machine is None:  # the process's health is unknown: put nothing back
+                    raise Stopped(f"{step.host} did not say {within} how {step.name} is", own)
+                if own:
+                    raise Unwell(f"{step.name} was not well {within}", lacks)
+                raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)
+            if own and step.service != "kafka":
+                self.listens(step)
+            elif own and self.rejoined(step):
+                parts = around
+            time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
+
+    def rejoined(self, step: Due, stopping: bool = False) -> bool:
+        """Wait until a restarted broker seems to be back, for as long as `listens` and one look."""
+        return rejoined(self.cluster, step.host, min(self.wait, (KNOCKS + 1) * EVERY), stopping)
+
+    def listens(self, step: Due) -> None:
+        """Wait until a starting voter has opened its port, for KNOCKS looks' time at most. A
+        connection attempt costs nothing, whereas a look takes CPU from the server.
+        """
+        port, until = self.cluster.ports.zookeeper, time.monotonic() + KNOCKS * EVERY
+        while step.service == "zookeeper" and time.monotonic() < until:
+            with suppress(OSError):
+                clients.connection(f"{self.cluster.nodes[step.host].address}:{port}", EVERY).close()
+                return
+            time.sleep(EVERY / 10)
+
+    def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
+        """Take a snapshot of one machine and some `parts`, fast enough to repeat every second."""
+        mine = {host: [s for s in self.sets[host] if s.unit]}
+        return snapshot(ask.everything(self.cluster, mine, parts, disks=False))
+
+    def last_words(self, step: Due, began: float) -> list[Finding]:
+        """Return, as a finding, the first error that the process logged since its step began."""
+        since = f"{time.monotonic() - began + 1:.0f} seconds ago"
+        logged = f"journalctl -q --no-pager -o cat -u {step.unit} --since {shlex.quote(since)}"
+        first = "grep -m 1 -E 'ERROR|FATAL|Exception|Error:' || true"
+        try:
+            line = connect.run(
+                self.cluster, step.host, commands.sh(f"{logged} | {first}"), seconds=10
+            ).strip()
+        except OSError:
+            return []
+        where = f"journalctl -u {step.unit} on {step.host}"
+        return [Finding(step.unit, "no error in its log", line[:300], where)] if line else []
+
+    def put_back(self, step: Due, unwell: Unwell) -> NoReturn:
+        """Give a process back the set that it was last healthy with, and stop. Raises Stopped."""
+        if step.good is None or step.good == step.fingerprint:
+            raise Stopped(f"{unwell}; there is no other set to put back", unwell.findings)
+        self.view.say(f"{unwell}: putting back what it ran before ({step.good})", "red")
+        self.journal.write("put back", f"{unwell}: {step.good} put back", step)
+        back = replace(step, fingerprint=step.good)
+        began = time.monotonic()
+        try:
+            if step.kind == "apply" and step.settings:
+                alter(
+                    self.cluster,
+                    self.cluster.hosts[step.host].broker_id,
+                    dict.fromkeys(step.settings),
+                )
+            self.command(back, commands.restart(back.service, back.unit, back.fingerprint))
+            self.settle(back)
+        except (Stopped, Declined) as error:
+            findings = [*unwell.findings, *getattr(error, "findings", [])]
+            sentence = (
+                f"{unwell}; what it ran before was put back, and it is not well either: {error}"
+            )
+            raise Stopped(sentence, findings) from None
+        passed = time.monotonic() - began
+        sentence = f"{unwell}; what it ran before was put back, and is healthy ({passed:.0f} s)"
+        raise Stopped(sentence, unwell.findings)
+
+
+def _readable(seen: Snapshot) -> bool:
+    return bool(seen.ends) and not any(group.complaint for group in seen.groups.values())
+
+
+def _doing(step: Due) -> str:
+    return "starting it" if step.kind == "restart" and step.down else DOING[step.kind]

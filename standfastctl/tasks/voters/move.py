@@ -1,0 +1,219 @@
+"""`fab move-voter`: the running ensemble gets the inventory's voters, one at a time.
+
+Each step is an ordinary change: a deploy stages it, and a roll makes it live. Each turn looks at
+the current voters, so an interrupted command resumes when it is run again.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from rich.console import Console
+
+from standfast.servers import questions
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster, Host, Voter
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.voters import between, commands
+from standfastctl.cluster.voters.steps import Voters, members, steps
+from standfastctl.queries import ask
+from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.lock import Lock, ending
+from standfastctl.tasks.recovery import ensemble
+from standfastctl.tasks.roll.roll import Roll
+from standfastctl.tasks.voters.before import refusal, show
+
+ANSWER = 2.0  # seconds for a voter's answer
+ROLLED = 180  # seconds that a process may take to be healthy again
+LEADS = 60.0  # seconds for another voter to lead
+STOP = 180.0  # seconds for a machine's services to end
+
+
+def main(dry: bool, yes: bool) -> int:
+    """Bring the ensemble to the inventory's voters. Return the exit code: 0 done, 1 not, 2 wrong
+    usage, 130 Ctrl-C.
+    """
+    cluster, console = connect.begin("voters of"), tasks.console()
+    with ending("move-voter", "fab move-voter"):
+        wanted, running = between.voters_of(cluster), look(cluster)
+        ahead = steps(running, wanted)
+        if isinstance(ahead, Refused):
+            ensemble.refuse("move-voter", ahead)
+        if not ahead:
+            print("nothing to move: the voters are the inventory's; next: fab plan")
+            return 0
+        names = named(cluster, frozenset().union(*running))
+        everybody = between.with_voters(cluster, wanted.union(*running), names)
+        if refused := refusal(cluster, everybody, running):
+            ensemble.refuse("move-voter", refused)
+        show(console, everybody, running, ahead)
+        if dry:
+            return 0
+        if not tasks.may(cluster, yes, "move-voter", "Go on?"):
+            return 1
+        with Lock(everybody, everybody.nodes, "a move of voters") as lock:
+            # The question may have been open for long, and without the lock.
+            if look(cluster) != running:
+                why = "the voters changed since the steps were shown"
+                ensemble.refuse("move-voter", Refused(why, "fab move-voter"))
+            if refused := refusal(cluster, everybody, running):
+                ensemble.refuse("move-voter", refused)
+            return Move(cluster, console, everybody, names, lock).run()
+
+
+def look(cluster: Cluster) -> set[Voters]:
+    """Return the voter lists that the serving voters run with, also outside the inventory."""
+    port = cluster.ports.zookeeper
+    asked: dict[str, Voters] = {}
+    new = {node.address for node in cluster.nodes.values()}
+    while new:
+        found = questions.each(_members, {at: f"{at}:{port}" for at in new}, ANSWER)
+        asked |= {at: found.get(at, frozenset()) for at in new}
+        new = {at for of in asked.values() for _, at in of} - set(asked)
+    return {of for of in asked.values() if of}
+
+
+def _members(address: str, timeout: float) -> Voters:
+    return members(questions.zookeeper_answer(address, "conf", timeout).splitlines())
+
+
+def named(cluster: Cluster, voters: Voters) -> dict[str, str]:
+    """Return names, by address, for the voters that the inventory does not name. A host of the
+    cluster resolves them; addresses that no host knows are left out.
+    """
+    known = {node.address for node in cluster.nodes.values()}
+    found = {}
+    for address in sorted(at for _, at in voters if at not in known):
+        for name in cluster.hosts:
+            try:
+                found[address] = connect.run(cluster, name, f"getent hosts {address}").split()[1]
+                break
+            except (OSError, IndexError):
+                continue
+    return found
+
+
+class Move:
+    """Takes the steps of a move. `everybody` is the cluster with both old and new voters."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        console: Console,
+        everybody: Cluster,
+        names: Mapping[str, str],
+        lock: Lock,
+    ) -> None:
+        self.cluster, self.console, self.everybody = cluster, console, everybody
+        self.names, self.lock = names, lock
+        self.let_in = False  # whether firewalls still admit a voter that was stopped
+
+    def run(self) -> int:
+        """Take the steps one by one, then roll the other services so that they learn the new
+        voters. Return the exit code. Raises OSError.
+        """
+        began, wanted = time.monotonic(), between.voters_of(self.cluster)
+        while True:
+            running = look(self.cluster)
+            ahead = steps(running, wanted)
+            if isinstance(ahead, Refused):
+                ensemble.refuse("move-voter", ahead)
+            if not ahead:
+                break
+            if code := self.take(running, ahead[0]):
+                return code
+        self.console.print(f"the voters are the inventory's ({time.monotonic() - began:.0f} s)")
+        if self.let_in:
+            deploy(self.cluster)
+        self.console.print("the brokers and all others learn of it by a roll")
+        sets = tasks.rendered(self.cluster)
+        return Roll(self.cluster, sets, lambda _: True, ROLLED, self.lock).run(yes=True)
+
+    def take(self, running: Collection[Voters], voters: Voters) -> int:
+        """Make all `voters` run with that list, stop any other, and return the exit code."""
+        now = frozenset().union(*running)
+        by_number = {v.zookeeper_id: v for v in self.everybody.voters.values()}
+        goes = [by_number[number] for number, _ in now - voters]
+        comes = [by_number[number].name for number, _ in voters - now]
+        what = f"{comes[0]} comes" if comes else f"{goes[0].name} goes" if goes else "goes on"
+        self.console.print(f"{len(voters)} voters: {what}", style="bold")
+        leaving = [voter.address for voter in goes]
+        cluster = between.with_voters(self.cluster, voters, self.names, leaving)
+        for number, _ in voters - frozenset.intersection(*running):
+            self.begin_empty(by_number[number])
+        deploy(cluster, voters=between.told(voters, self.names, leaving))
+        self.let_in = bool(self.cluster.firewall and (leaving or self.let_in))
+        for voter in goes:
+            self.lead_elsewhere(voter, cluster)
+        roll = Voting(cluster, tasks.rendered(cluster), ROLLED, self.lock)
+        roll.before_last = lambda: [self.retire(voter) for voter in goes]
+        code = roll.run(yes=True)
+        if not code and not roll.done:
+            roll.before_last()
+        return code
+
+    def begin_empty(self, voter: Voter) -> None:
+        """Empty a joining voter's data, unless it serves already. Data from an earlier try would
+        make its start gate take it for a voter that a last stand left out.
+        """
+        address = f"{voter.address}:{self.cluster.ports.zookeeper}"
+        if not questions.each(_members, {"": address}, ANSWER).get(""):
+            connect.run(self.everybody, voter.name, commands.empty(), STOP)
+
+    def lead_elsewhere(self, voter: Voter, others: Cluster) -> None:
+        """Move the lead off a leaving voter: voters that no longer count it cannot follow."""
+        address = f"{voter.address}:{self.cluster.ports.zookeeper}"
+
+        def leads() -> str:
+            modes = questions.each(questions.zookeeper_mode, {"": address}, ANSWER)
+            return "it leads" if modes.get("") == "leader" else ""
+
+        if not leads():
+            return
+
+        def silent() -> str:
+            """Return the complaint about the first other voter that is silent, or ""."""
+            seen = snapshot(ask.everything(others, {}, ("voters",)))
+            away = (f"{name}: {of.complaint}" for name, of in seen.voters.items() if of.complaint)
+            return next(away, "")
+
+        ensemble.until(silent, LEADS, "all other voters to answer")
+        self.console.print(f"{voter.name} leads: it is restarted, and another voter takes over")
+        connect.run(self.everybody, voter.name, commands.AGAIN, STOP)
+        ensemble.until(leads, LEADS, f"another voter than {voter.name} to lead")
+
+    def retire(self, voter: Voter) -> None:
+        """Stop a voter for good, and put its data aside. A witness has nothing else to do."""
+        name = voter.name
+        stays = isinstance(voter, Host)
+        units = self.everybody.units(name)
+        connect.run(self.everybody, name, commands.empty(), STOP)
+        gone = {"zookeeper": units["zookeeper"]} if stays else units
+        connect.run(self.everybody, name, commands.retire(gone), STOP)
+        rest = "" if stays else "; nothing of Standfast runs there any more"
+        self.console.print(f"{name}: votes no more, its ZooKeeper data are put aside{rest}")
+
+
+class Voting(Roll):
+    """A roll of the voters only. `before_last` runs before the last voter, the leader, restarts;
+    until then one voter still knows the old list.
+    """
+
+    task, again = "move-voter", "fab move-voter"
+    over = "every voter has the new list"
+    before_last: Callable[[], object]
+
+    def __init__(
+        self, cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], wait: float, lock: Lock
+    ) -> None:
+        super().__init__(cluster, sets, lambda step: step.service == "zookeeper", wait, lock)
+
+    def take(self, step: Due) -> None:
+        """Take a step as a roll does; before the last one, call `before_last`."""
+        if self.count == 1:
+            self.before_last()
+        super().take(step)

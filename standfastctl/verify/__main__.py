@@ -1,0 +1,112 @@
+"""`python -m tests.verify`: every check, then one table.
+
+Exit 0: all is well, 1: something is not, 2: wrong usage.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+import time
+from collections.abc import Sequence
+
+import pytest
+
+from standfastctl import connect
+from standfastctl.paths import HOME
+from standfastctl.verify import own
+from standfastctl.verify.outcome import UNSETTABLE, last_line
+from standfastctl.verify.table import FAILED, PASSED, SKIPPED, UNSET, Result, show
+
+HERE = HOME / "tests" / "verify"
+
+
+class Collected:
+    """A pytest plugin: takes the place of pytest's own report."""
+
+    def __init__(self) -> None:
+        self.results: list[Result] = []
+        self.broken: list[str] = []
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_configure(self, config: pytest.Config) -> None:
+        """pytest's own words are for developers."""
+        config.pluginmanager.unregister(name="terminalreporter")
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """One result a check: its call, or what kept it from being called."""
+        if report.when == "call" or not report.passed:
+            place = next(value for name, value in report.user_properties if name == "check")
+            self.results.append(Result(*place, *outcome(report)))  # type: ignore[call-arg]
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        """A file of checks that cannot be read is said, never passed over."""
+        if not report.passed:
+            skipped = isinstance(report.longrepr, tuple)
+            why = report.longrepr[2] if skipped else last_line(report.longreprtext)
+            self.broken.append(f"{report.nodeid}: {why.removeprefix('E ').strip()}")
+
+    def pytest_internalerror(self, excrepr: object) -> bool:
+        """As above."""
+        self.broken.append(last_line(str(excrepr)))
+        return True
+
+
+def outcome(report: pytest.TestReport) -> tuple[str, str]:
+    """How a check ended, and what it says."""
+    if report.passed:
+        return PASSED, ""
+    if report.skipped and isinstance(report.longrepr, tuple):
+        text = report.longrepr[2].removeprefix("Skipped: ")
+        return (UNSET if text.startswith(UNSETTABLE) else SKIPPED), text
+    crash = getattr(report.longrepr, "reprcrash", None)
+    text = crash.message if crash else report.longreprtext
+    if text.startswith("Failed: "):  # what pytest.fail was given
+        return FAILED, text.removeprefix("Failed: ")
+    return FAILED, f"the check itself failed\n  found     {text.strip().splitlines()[0]}"
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Verify the cluster that INVENTORY names. Returns the exit code."""
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.verify",
+        description="Check everything on INVENTORY; safe on production at any time.",
+    )
+    parser.add_argument("-k", metavar="WORDS", default="", help="only what matches, as pytest's -k")
+    parser.add_argument(
+        "--json", action="store_true", help="print a JSON list in place of the table"
+    )
+    args = parser.parse_args(argv)
+    cluster = connect.begin("verify")
+    began, collected = time.monotonic(), Collected()
+    config = ["-c", str(HOME / "pyproject.toml"), "-o", "addopts="]
+    config += ["--import-mode=importlib", "-p", "no:cacheprovider", "--tb=short"]
+    # testinfra's own `host` is this controller. A file of yours that is broken ends no other check.
+    config += ["-p", "no:pytest11.testinfra", "--continue-on-collection-errors"]
+    selected = ["-k", args.k] if args.k else []
+    folders = [str(folder) for folder in (HERE, own.folder()) if folder.is_dir()]
+    try:
+        code = pytest.main([*config, *selected, *folders], plugins=[collected, own])
+    except KeyboardInterrupt:
+        code = pytest.ExitCode.INTERRUPTED
+    seconds = time.monotonic() - began
+    if code == pytest.ExitCode.INTERRUPTED and not collected.broken:
+        print("standfast: verify: interrupted; nothing was changed", file=sys.stderr, flush=True)
+        os._exit(130)  # what is still being asked would be waited for
+    for line in collected.broken:
+        print(f"standfast: verify: {line}", file=sys.stderr)
+    if code == pytest.ExitCode.NO_TESTS_COLLECTED and not collected.broken:
+        connect.die(f"verify: -k {args.k!r} matches no check", code=2)
+    if not collected.results:
+        return 2
+    try:
+        show(collected.results, cluster, seconds, args.json)
+    except BrokenPipeError:  # `make verify | head`
+        sys.stdout = None
+    wrong = collected.broken or any(r.outcome == FAILED for r in collected.results)
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

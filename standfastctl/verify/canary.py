@@ -1,0 +1,165 @@
+"""A canary: records through each broker, into every sink, and what became of them.
+
+They fly in a topic of their own with one partition led by each broker, and land in a table of their
+own: nothing of a user's is touched. Each is compressed in another way, since a broker needs a
+native library for that: where its machine lets none run, it refuses such records alone.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+import time
+from collections import Counter
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+
+from confluent_kafka import KafkaException
+
+from standfast import deadlines
+from standfastctl import connect
+from standfastctl.cluster.files.layout import COLLECTOR
+from standfastctl.cluster.files.render import Artifacts
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import Cluster, Collector, Host
+from standfastctl.cluster.settings.values import producer_settings
+from standfastctl.verify import machines
+
+CODECS = ("snappy", "zstd")
+ACKNOWLEDGED = 10.0  # seconds for an acknowledgement
+ARRIVED = 20.0  # seconds until it is in every sink
+PAUSE = 0.5
+
+
+@dataclass(frozen=True)
+class Arrival:
+    """A canary record in a sink; a record that two hosts' files hold is one."""
+
+    partition: int
+    offset: int
+    broker: int | None
+
+
+@dataclass
+class Flight:
+    """`unsent`: why nothing went through a broker, by id; the rest by consumer."""
+
+    token: str
+    partitions: Mapping[int, int]  # broker id to the partition that it leads
+    unsent: dict[int, str] = field(default_factory=dict)
+    arrivals: dict[str, set[Arrival]] = field(default_factory=dict)
+    complaints: dict[str, str] = field(default_factory=dict)
+    waited: float = 0.0
+
+
+def landed(flight: Flight, consumer: str, broker: int) -> list[Finding]:
+    """The canaries that went through `broker` are in the consumer's sink, each once."""
+    partition = flight.partitions[broker]
+    what = f"canary {flight.token}, partition {partition}"
+    if broker in flight.unsent:
+        where = f"journalctl -u kafka.service on the host of broker {broker}"
+        return [Finding(what, f"acknowledged by broker {broker}", flight.unsent[broker], where)]
+    here = [a for a in flight.arrivals.get(consumer, set()) if a.partition == partition]
+    if len(here) == len(CODECS) and all(a.broker == broker for a in here):
+        return []
+    where = f"journalctl -u consumer-{consumer}.service on every host; its sink"
+    complaint = flight.complaints.get(consumer)
+    found = f"{len(here)} after {flight.waited:.0f} s" + (f" ({complaint})" if complaint else "")
+    if len(here) > len(CODECS):
+        found = f"{len(here)}, at offsets {', '.join(str(a.offset) for a in here)}"
+        where = "the producer's enable.idempotence; the brokers' journals"
+    elif others := {a.broker for a in here} - {broker}:
+        found = f"another record: it names broker {others.pop()}"
+    return [Finding(what, f"{len(CODECS)} records in the sink of {consumer}", found, where)]
+
+
+def fly(cluster: Cluster, artifacts: Artifacts) -> Flight:
+    """Send records through each broker; wait until all are in every sink, or too long."""
+    brokers = sorted(host.broker_id for host in cluster.hosts.values())
+    there = {b: n for n, b in enumerate(brokers) if b not in cluster.dead_brokers}
+    flight = Flight(secrets.token_hex(8), there)
+    with ThreadPoolExecutor(len(CODECS)) as pool:
+        for unsent in pool.map(lambda codec: _send(cluster, flight, codec), CODECS):
+            flight.unsent |= unsent
+    sent = [broker for broker in there if broker not in flight.unsent]
+    began = time.monotonic()
+    left = dict(machines.collectors(cluster)) if sent else {}
+    turn = 0
+    while left and flight.waited < ARRIVED:
+        if turn:
+            time.sleep(PAUSE)
+        _ask(cluster, artifacts, flight, left, turn)
+        flight.waited, turn = time.monotonic() - began, turn + 1
+        for name in list(left):
+            came = Counter(a.partition for a in flight.arrivals.get(name, set()))
+            if all(came[flight.partitions[broker]] >= len(CODECS) for broker in sent):
+                del left[name]
+    return flight
+
+
+def _send(cluster: Cluster, flight: Flight, codec: str) -> dict[int, str]:
+    """Send a record through each broker; why none went through one, by id."""
+    topic = cluster.canary.name
+    settings = {row.name: row.value for row in producer_settings(cluster)}
+    unsent = dict.fromkeys(flight.partitions, f"{codec}: nothing within {ACKNOWLEDGED:g} s")
+    try:
+        producer = connect.producer(cluster, {**settings, "compression.type": codec})
+        found = producer.list_topics(topic, timeout=deadlines.answering()).topics[topic]
+    except KafkaException as error:
+        return dict.fromkeys(unsent, f"no broker answers: {error.args[0].str()}")
+    if found.error is not None:
+        return dict.fromkeys(unsent, f"topic {topic}: {found.error.str()}")
+
+    for broker, partition in flight.partitions.items():
+        leader = found.partitions[partition].leader if partition in found.partitions else -1
+        if leader != broker:
+            now = f"is led by broker {leader}" if leader >= 0 else "has no leader"
+            unsent[broker] = f"partition {partition} {now}, nothing went through broker {broker}"
+            continue
+
+        def acknowledged(error: object, _: object, broker: int = broker) -> None:
+            if error is None:
+                del unsent[broker]
+            else:
+                unsent[broker] = f"{codec}: {error}"
+
+        producer.produce(
+            topic,
+            key=flight.token,
+            value=str(broker),
+            headers={"padding": bytes(1000)},  # a record that gets no smaller is sent as it is
+            partition=partition,
+            on_delivery=acknowledged,
+        )
+    if producer.flush(deadlines.stretched(ACKNOWLEDGED)):
+        producer.purge()
+    return unsent
+
+
+def _ask(
+    cluster: Cluster, artifacts: Artifacts, flight: Flight, left: Mapping[str, Collector], turn: int
+) -> None:
+    hosts = list(cluster.there(cluster.hosts).values())
+    asked: list[tuple[Collector, Host]] = []
+    for consumer in left.values():
+        # Each host has a part of a SQLite sink; a server's sink looks the same from everywhere.
+        parts = cluster.sinks[consumer.sink].on_each_host
+        asked += [(consumer, host) for host in (hosts if parts else [hosts[turn % len(hosts)]])]
+
+    def tally(pair: tuple[Collector, Host]) -> None:
+        consumer, host = pair
+        tool = f"{artifacts.host.link}/bin/standfast"
+        config = COLLECTOR.format(consumer.name)
+        # As the consumers' user: root would leave files in the sink that they cannot write.
+        command = f"runuser -u standfast -- {tool} tally {config} --canary {flight.token}"
+        try:
+            rows = json.loads(machines.run(cluster, host, command, seconds=10))["canary"]
+        except (OSError, ValueError) as error:
+            flight.complaints[consumer.name] = f"{host.name}: {error}"
+            return
+        arrivals = {Arrival(row["partition"], row["offset"], row["broker"]) for row in rows}
+        flight.arrivals.setdefault(consumer.name, set()).update(arrivals)
+
+    with ThreadPoolExecutor(max_workers=max(1, len(asked))) as pool:
+        list(pool.map(tally, asked))

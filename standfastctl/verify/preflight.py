@@ -1,0 +1,208 @@
+"""`python -m tests.verify.preflight`: are the machines fit to be deployed on? Changes nothing.
+
+Exit 0: they are, 1: something is in the way, 2: wrong usage. Safe on a cluster that runs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import time
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from standfastctl import connect, tasks
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.files.render import Artifact, Artifacts, file_sets
+from standfastctl.cluster.health import machines as machine_health
+from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import Cluster, PostgresqlSink
+from standfastctl.cluster.observed.seen import ClockSeen
+from standfastctl.cluster.plan import occupied
+from standfastctl.cluster.preflight import preflight, reach
+from standfastctl.cluster.preflight.preflight import CHECKS, Seen
+from standfastctl.cluster.words import listed
+from standfastctl.verify import ground, machines
+from standfastctl.verify.outcome import UNASKED, UNSETTABLE, told, unset
+from standfastctl.verify.table import FAILED, NOTED, PASSED, UNSET, Result, show
+
+# No archive need be built for a look: which files there will be is what counts.
+UNBUILT = Artifacts(
+    *(Artifact(f"/opt/{name}") for name in ("kafka", "zookeeper", "host", "agent", "crypto"))
+)
+GROUPS = ("ssh", "machine", "there", "network", "noted")
+
+
+class Preflight:
+    """Asks the hosts and witnesses, one thing after the other, each of all at once.
+
+    `results` are the cells of the table. `lost` says why a machine cannot be asked any more.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.sets = {name: file_sets(cluster, v, UNBUILT) for name, v in cluster.present.items()}
+        self.results: list[Result] = []
+        self.lost: dict[str, OSError] = {}
+        self.seen: dict[str, Seen] = {}
+        self.ssh()
+        self.look()
+        self.checks()
+        self.controller()
+        self.network()
+        self.results.sort(key=lambda result: GROUPS.index(result.group))
+
+    def cell(self, group: str, check: str, name: str, found: Iterable[Finding] | OSError) -> None:
+        """Add a cell: what was found, or why nothing could be."""
+        if isinstance(found, OSError):
+            outcome, text = FAILED, f"{UNASKED}{name}: {found}"
+        elif not (found := list(found)):
+            outcome, text = PASSED, ""
+        elif group == "noted":
+            outcome, text = NOTED, unset(found)
+        elif wrong := [finding for finding in found if finding.settable]:
+            outcome, text = FAILED, told(wrong)
+        else:
+            outcome, text = UNSET, UNSETTABLE + unset(found)
+        self.results.append(Result(group, check, name, outcome, text))
+
+    def ssh(self) -> None:
+        """Is there a way in?"""
+        of, user = self.cluster.there(self.cluster.managed), self.cluster.ssh.user
+        # What `true` prints is a greeting, and would stand in every answer.
+        printed = connect.each(
+            of, lambda name: machines.run(self.cluster, of[name], "true", sudo=False)
+        )
+        for name, said in printed.items():
+            if isinstance(said, OSError):
+                self.lost[name] = OSError("not reached")
+                self.cell("ssh", "a session", name, [reach.no_session(user, of[name], said)])
+                continue
+            self.cell("ssh", "a session", name, [])
+            self.cell("ssh", "nothing printed but answers", name, reach.silent(said))
+            self.cell(
+                "noted",
+                "ssh to its address",
+                name,
+                reach.way(of[name], *connect.way(self.cluster, name)),
+            )
+        there = [name for name in of if name not in self.lost]
+        # paramiko cannot use every key that ssh can.
+        for name, tried in connect.each(
+            there, lambda name: connect.session(self.cluster, name).close()
+        ).items():
+            lost = isinstance(tried, OSError)
+            found = [reach.no_session(user, of[name], tried)] if lost else []
+            self.cell("ssh", "a session of pyinfra's and fabric's", name, found)
+            if lost:
+                self.lost[name] = OSError("not reached by pyinfra and fabric")
+        there = [name for name in there if name not in self.lost]
+        for name, root in connect.each(
+            there, lambda name: machines.run(self.cluster, of[name], "true")
+        ).items():
+            refused = isinstance(root, OSError)
+            self.cell("ssh", "sudo", name, [reach.no_sudo(user, root)] if refused else [])
+            if refused:
+                self.lost[name] = OSError("no sudo")
+
+    def look(self) -> None:
+        """Look at each machine from the inside."""
+        of = self.cluster.present
+        there = [name for name in of if name not in self.lost]
+        looks = connect.each(
+            there, lambda name: ground.look(self.cluster, of[name], self.sets.get(name, []))
+        )
+        self.lost |= {name: look for name, look in looks.items() if isinstance(look, OSError)}
+        seen = {name: look for name, look in looks.items() if isinstance(look, Seen)}
+        nodes = {name: look.machine for name, look in seen.items()}
+        refused = occupied.refusals(self.cluster, self.sets, nodes)
+        running = any(machine.set_of("kafka").installed for machine in nodes.values())
+        for name, look in seen.items():
+            mine = tuple(refusal for refusal in refused if name in refusal.hosts)
+            self.seen[name] = replace(look, refusals=mine, running=running)
+
+    def checks(self) -> None:
+        """Judge what was seen."""
+        of = self.cluster.present
+        on: dict[str, Iterable[str]] = {
+            "nodes": of,
+            "hosts": self.cluster.there(self.cluster.hosts),
+        }
+        for check in CHECKS:
+            for name in on[check.on]:
+                lost = self.lost.get(name)
+                found = lost or check.judge(self.cluster, of[name], self.seen[name])
+                self.cell(check.group, check.label, name, found)
+        clocks = connect.each(self.seen, lambda name: machines.clock(self.cluster, of[name]))
+        known = {name: clock for name, clock in clocks.items() if isinstance(clock, ClockSeen)}
+        for name, clock in {**clocks, **self.lost}.items():
+            found = clock if isinstance(clock, OSError) else machine_health.clock(name, known)
+            self.cell("machine", "clock within 0.5 s", name, found)
+
+    def controller(self) -> None:
+        """Where all runs already: would this controller deploy the same?"""
+        there = {n: s.machine for n, s in self.seen.items() if s.machine.set_of("base").installed}
+        label = "the files that this controller has"
+        try:
+            sets = tasks.render(self.cluster) if there else {}
+        except BuildError as error:
+            found = [
+                Finding("archives", "built here", str(error), "make dist: the same everywhere")
+            ]
+            self.cell("noted", label, "cluster", found)
+            return
+        for name, machine in there.items():
+            self.cell("noted", label, name, preflight.same_files(sets[name], machine))
+
+    def network(self) -> None:
+        """Try the ports between the machines, and the databases."""
+        cluster = self.cluster
+        for name, knocks in ground.knocks(cluster, self.seen).items():
+            for label, mine in (
+                ("the others reach it", False),
+                ("this controller reaches it", True),
+            ):
+                tries = [k for k in knocks if (k.by == reach.CONTROLLER) == mine]
+                self.cell("network", label, name, reach.reached(cluster.machines[name], tries))
+        hosts = [name for name in cluster.hosts if name in self.seen]
+        for sink in cluster.sinks.values():
+            if not isinstance(sink, PostgresqlSink):
+                continue
+            tried = connect.each(hosts, partial(ground.database, cluster, sink))
+            for name, found in tried.items():
+                if found is not None:
+                    self.cell("network", f"{sink.name} takes records", name, found)
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Look at the machines that INVENTORY names. Returns the exit code."""
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.verify.preflight",
+        description="Are the machines of INVENTORY fit to be deployed on? Changes nothing there.",
+    )
+    parser.add_argument("--json", action="store_true", help="a JSON list in place of the table")
+    args = parser.parse_args(argv)
+    cluster = connect.begin("preflight of")
+    began = time.monotonic()
+    try:
+        done = Preflight(cluster)
+        show(done.results, cluster, time.monotonic() - began, args.json)
+    except KeyboardInterrupt:
+        connect.die("preflight: interrupted; nothing was changed", code=130)
+    except BrokenPipeError:  # `make preflight | head`
+        sys.stdout = None
+    except OSError as error:  # a sink's password cannot be read
+        connect.die(str(error), code=2)
+    there = [name for name, of in done.seen.items() if of.machine.set_of("base").installed]
+    wrong = any(result.outcome == FAILED for result in done.results)
+    if there:
+        say = f"{cluster.name} is deployed on {listed(there)} already: `make verify` checks it"
+    else:
+        say = "mend what is marked, and look again" if wrong else "`make deploy` may begin"
+    print(f"standfast: {say}", file=sys.stderr)
+    return int(wrong)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

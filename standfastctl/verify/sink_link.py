@@ -1,0 +1,39 @@
+"""How a collector on a host really connects to its database."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+
+from standfastctl.cluster.files.layout import COLLECTOR
+from standfastctl.cluster.model import Cluster
+from standfastctl.verify import machines
+from standfastctl.verify.outcome import unasked
+
+
+def lacking(sink: str, link: Mapping[str, Any] | None) -> str:
+    """Return what the link that `standfast tally` reports lacks, with the remedy; "" if nothing."""
+    if link is None:
+        return "this host's standfast does not report the link: make deploy"
+    if link["sslmode"] == "verify-full" and link["encrypted"]:
+        return ""
+    how = "the server's name is not verified" if link["encrypted"] else "records cross in plaintext"
+    remedy = f"set sinks.{sink}.authority and sslmode: verify-full, then make deploy and fab roll"
+    return f"{how} (sslmode {link['sslmode']}): {remedy}"
+
+
+def check(cluster: Cluster, tools: object, host: str, collector: str) -> None:
+    """End the check. A link that is not verified neither passes nor fails: it stores records."""
+    if cluster.in_parts(collector):
+        return
+    tally = f"{tools}/bin/standfast tally {COLLECTOR.format(collector)} --canary none"
+    try:
+        said = machines.run(cluster, cluster.hosts[host], f"runuser -u standfast -- {tally}")
+        link = json.loads(said).get("link")
+    except (OSError, ValueError) as error:
+        unasked(host, error)
+    if why := lacking(cluster.collectors[collector].sink, link):
+        pytest.skip(why)

@@ -1,0 +1,87 @@
+"""The archives that an inventory names, and where a host unpacks them."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from standfastctl.archives.__main__ import link_superseded
+from standfastctl.archives.archive import Member, write
+from standfastctl.archives.artifacts import artifacts
+from standfastctl.archives.errors import BuildError
+from standfastctl.cluster.files.render import Artifacts
+from standfastctl.cluster.settings.protocol import PROTOCOL
+from tests.unit.verify_base import lab
+
+
+def of(folder: Path, version: str, protocol: str, checksum: str = "") -> Artifacts:
+    """Those of the lab with such a Kafka; its protocol and its checksum as an inventory says."""
+    kafka, zookeeper = folder / "kafka.tar", folder / "zookeeper.tar"
+    write(kafka, [Member(f"libs/kafka_2.13-{version}.jar", 0o644, b"")])
+    write(zookeeper, [Member("libs/zookeeper-3.9.5.jar", 0o644, b"")])
+    cluster = replace(
+        lab(),
+        kafka=replace(lab().kafka, archive=kafka, checksum=checksum, settings={PROTOCOL: protocol}),
+        zookeeper=replace(lab().zookeeper, archive=zookeeper),
+    )
+    return artifacts(cluster)
+
+
+def test_a_servers_folder_says_which_version_it_is(tmp_path: Path) -> None:
+    found = of(tmp_path, "3.9.2", "3.8")
+    assert found.kafka.path.startswith("/opt/standfast/kafka/3.9.2-")
+    assert found.zookeeper.path.startswith("/opt/standfast/zookeeper/3.9.5-")
+    assert found.kafka.version == "3.9.2"
+
+
+def test_a_protocol_that_the_archives_kafka_does_not_know_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(BuildError, match=r"is 3\.9, and Kafka 3\.8\.1 does not know that"):
+        of(tmp_path, "3.8.1", "3.9")
+
+
+@pytest.mark.parametrize("kind", ["sha256", "sha512"])
+def test_an_archive_with_another_checksum_than_the_inventorys_is_not_used(
+    tmp_path: Path, kind: str
+) -> None:
+    of(tmp_path, "3.9.2", "3.9")
+    right = hashlib.new(kind, (tmp_path / "kafka.tar").read_bytes()).hexdigest()
+    assert of(tmp_path, "3.9.2", "3.9", right).kafka.version == "3.9.2"
+    wrong = right[:-1] + ("0" if right[-1] != "0" else "1")
+    with pytest.raises(BuildError, match=r"kafka\.checksum.* is .*kafka\.tar has .*fetch it again"):
+        of(tmp_path, "3.9.2", "3.9", wrong)
+
+
+def test_an_archive_that_is_not_there_is_said_to_be_missing(tmp_path: Path) -> None:
+    gone = replace(lab(), kafka=replace(lab().kafka, archive=tmp_path / "x.tgz", checksum="0" * 64))
+    with pytest.raises(BuildError, match="no such archive"):
+        artifacts(gone)
+
+
+@pytest.mark.parametrize("built_before", [False, True])
+def test_an_inventory_that_names_a_superseded_archive_gets_the_new_jars(
+    tmp_path: Path, built_before: bool
+) -> None:
+    old, new = tmp_path / "zookeeper-3.9.5.tar", tmp_path / "zookeeper-3.9.7.tar"
+    write(tmp_path / "kafka.tar", [Member("libs/kafka_2.13-3.9.2.jar", 0o644, b"")])
+    write(new, [Member("libs/zookeeper-3.9.7.jar", 0o644, b"")])
+    if built_before:
+        write(old, [Member("libs/zookeeper-3.9.5.jar", 0o644, b"")])
+    for _ in range(2):
+        link_superseded({"zookeeper": new})
+    cluster = replace(
+        lab(),
+        kafka=replace(lab().kafka, archive=tmp_path / "kafka.tar"),
+        zookeeper=replace(lab().zookeeper, archive=old),
+    )
+    assert artifacts(cluster).zookeeper.version == "3.9.7"
+
+
+def test_a_checksum_of_an_archive_that_was_built_anew_names_a_remedy_that_works(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("standfastctl.archives.artifacts.OUT", tmp_path)
+    with pytest.raises(BuildError, match=r"jars\.lock pins: remove this key"):
+        of(tmp_path, "3.9.2", "3.9", "0" * 64)
