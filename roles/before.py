@@ -98,7 +98,9 @@ def refuse() -> None:
     ]
     if found:
         lines = "".join(f"\n  {one}" for one in found)
-        raise DeployError(f"refused, and no host was changed:{lines}\n  fab plan shows all of it")
+        raise DeployError(
+            f"refused, and no host was changed:{lines}\n  standfastctl plan shows all of it"
+        )
     consent.require(cluster(), sets, machines, asked.result())
 
 
@@ -117,7 +119,9 @@ def report() -> None:
         for change in step.changes:
             logger.warning(f"    {change.what}")
     if stale:
-        logger.warning("fab plan shows what a roll would do; fab roll makes it live")
+        logger.warning(
+            "standfastctl plan shows what a roll would do; standfastctl roll makes it live"
+        )
 
 
 def _stale(step: Step) -> str:

@@ -373,7 +373,7 @@ def certs(_: Connection, json: bool = False, without: str = "") -> None:
     sys.exit(certs.main(as_json=json))
 
 
-@task(help={"identity": "one that fab certs names, or all", **WITHOUT})
+@task(help={"identity": "one that standfastctl certs names, or all", **WITHOUT})
 def renew(_: Connection, identity: str = "all", without: str = "") -> None:
     """Make certificates anew, and have each server show its own: also where all have ended."""
     from standfastctl.tasks.identity import renew

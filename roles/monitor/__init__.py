@@ -30,7 +30,8 @@ def refuse() -> None:
             if x.port in Monitor.ports.values() and x.pid not in ours:
                 raise DeployError(
                     f"refused, and no host was changed: {host.name}: {x.program} listens at"
-                    f" {x.port}; name another machine. For your own Prometheus: fab scrape-config"
+                    f" {x.port}; name another machine. For your own Prometheus: "
+                    "standfastctl scrape-config"
                 )
 
 

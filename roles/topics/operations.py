@@ -47,7 +47,7 @@ def consented(state: State, host: Host, command: str, machines: consent.Machines
     """Whether ALLOW covers what `command --apply` would delete. The check at the deploy's start is
     not enough: Kafka may have been down then, or this host bare.
     """
-    silent = f"Kafka did not describe the topics within {ANSWER} s: fab status"
+    silent = f"Kafka did not describe the topics within {ANSWER} s: standfastctl status"
     ask = roles.until(f"{command} --check 2>/dev/null | grep .", ANSWER, silent)
     answered, output = host.run_shell_command(StringCommand(ask), _sudo=True)
     if not answered:

@@ -72,10 +72,12 @@ def may_bootstrap(
     if not having:
         raise ValueError(
             f"no voter holds data, and there are Kafka's on {', '.join(brokers)}: an empty "
-            "ensemble would know none of its topics. fab restore brings them back, also without a "
+            "ensemble would know none of its topics. standfastctl restore brings them back, "
+            "also without a "
             f"backup; only where its records are wanted no more, move {DATA} away everywhere"
         )
     raise ValueError(
         f"{', '.join(empty)} hold no data, {having} does: without a majority that holds data "
-        "nothing elects a leader safely. fab status names the command that brings them back"
+        "nothing elects a leader safely. "
+        "standfastctl status names the command that brings them back"
     )

@@ -37,9 +37,7 @@ def artifacts(cluster: Cluster) -> Artifacts:
     if protocol and is_older(newest(kafka.version), protocol):
         what = f"is {protocol}, and Kafka {kafka.version} does not know that: leave it out"
         raise BuildError(f"kafka.settings.{PROTOCOL}", what)
-    sources = [*pytree.sources(), pytree.CONSUMERS / "requirements.lock"]
-    # With their paths: a package with a file moved is another package.
-    host = _digest(*(str(path.relative_to(pytree.CONSUMERS)) for path in sources), *sources)
+    host = _package(pytree.CONSUMERS, *pytree.sources(), pytree.CONSUMERS / "requirements.lock")
     return Artifacts(
         kafka=_server(kafka),
         zookeeper=_server(zookeeper),
@@ -136,6 +134,11 @@ def _tree(name: str, release: str, machine: str) -> tuple[str, Path]:
 def _requirements(script: Script) -> Path:
     assert script.requirements is not None
     return PROJECT / script.requirements
+
+
+def _package(root: Path, *files: Path) -> str:
+    """Over the files' contents and their paths: a package with a file moved is another package."""
+    return _digest(*(str(path.relative_to(root)) for path in files), *files)
 
 
 def _digest(*inputs: str | Path) -> str:

@@ -13,7 +13,7 @@ min-isr-lowered:
   means: another broker is back, and some topics still take writes with a single copy
   after: at once
   by: guardian
-  do: wait until the copies are in sync; where it lasts, `fab status` names the host to switch on, and `fab rescue` helps where that one is destroyed
+  do: wait until the copies are in sync; where it lasts, `standfastctl status` names the host to switch on, and `standfastctl rescue` helps where that one is destroyed
 offline:
   means: in a last stand, partitions whose in-sync set has no broker that lives
   after: 1.2 s
@@ -33,14 +33,14 @@ gate-zookeeper:
   means: a voter does not start on damaged data, or its data were mended; or a last stand left it out
   after: the start, a minute at most
   by: gate
-  do: "[start the others first](operations.md#a-server-does-not-start-the-gate); `fab rejoin`"
+  do: "[start the others first](operations.md#a-server-does-not-start-the-gate); `standfastctl rejoin`"
 gate-clock:
   means: a broker does not start, since by its host's clock retention would delete what it should keep
   after: the start
   by: gate
   do: "[set the clock](operations.md#a-server-does-not-start-the-gate)"
 ensemble:
-  means: somebody narrowed ZooKeeper's ensemble (`fab last-stand`); over when it is the inventory's again
+  means: somebody narrowed ZooKeeper's ensemble (`standfastctl last-stand`); over when it is the inventory's again
   after: at once
   by: whoever typed it
   do: "[bring the others back](two-in-the-morning.md#5-the-way-back)"
@@ -49,7 +49,7 @@ no-quorum:
   means: no ZooKeeper voter serves; no leader can be elected, and nothing changes
   after: 1 min
   by: probe
-  do: "`fab status`; [switch voters on](two-in-the-morning.md#3-something-cannot-be-written)"
+  do: "`standfastctl status`; [switch voters on](two-in-the-morning.md#3-something-cannot-be-written)"
 away-HOST:
   means: a machine is off, or its broker or its voter does not answer; one more death may be one too many
   after: 3 min
@@ -64,17 +64,17 @@ under-min-isr:
   means: partitions have fewer copies in sync than writes need, and it is no last stand
   after: 3 min
   by: probe
-  do: "`fab status`: which broker is behind, and why"
+  do: "`standfastctl status`: which broker is behind, and why"
 hang-kafka:
   means: a broker hung and was ended, or is let alone, since others do not answer either; or its copies stood still (a full disk kills the thread that fetches them), and it was ended once for that
   after: 12 s; copies 1 min
   by: probe
-  do: "`fab status`; it comes back by itself, or the others come first"
+  do: "`standfastctl status`; it comes back by itself, or the others come first"
 hang-zookeeper:
   means: a voter hung and was ended, or is let alone, since there would be no quorum without it
   after: 12 s
   by: probe
-  do: "`fab status`; it comes back by itself, or the others come first"
+  do: "`standfastctl status`; it comes back by itself, or the others come first"
 restarts-UNIT:
   means: systemd restarted a unit three times or more within ten minutes; it goes on
   after: the third
@@ -84,7 +84,7 @@ late-CONSUMER:
   means: the oldest record that a consumer has not read waits for more than a minute
   after: 5 min
   by: probe
-  do: "`fab status`: whether it runs, and by how much it is behind; `journalctl -u 'consumer-*'`"
+  do: "`standfastctl status`: whether it runs, and by how much it is behind; `journalctl -u 'consumer-*'`"
 disk:
   means: less than a tenth of a disk is free, a write to it fails, or takes longer than 30 s
   after: 10 s
@@ -94,7 +94,7 @@ dead-letters:
   means: records that the sink cannot take went to the dead-letter topic, each with its reason
   after: at once
   by: collector
-  do: "`fab audit` names them; mend the cause, then `fab refill --dead-letters`"
+  do: "`standfastctl audit` names them; mend the cause, then `standfastctl refill --dead-letters`"
 sink-away-COLLECTOR:
   means: a collector stores nothing; its sink is down or full, or refuses even what it holds already
   after: 1 min
@@ -109,12 +109,12 @@ moved-TOPIC:
   means: records were deleted before a collector read them, or a partition's log lost its end
   after: at once
   by: collector
-  do: "`fab audit`; more retention, or a sink that keeps up"
+  do: "`standfastctl audit`; more retention, or a sink that keeps up"
 certificate:
   means: a certificate of the machine ends within 30 days, or its broker does not take a renewed one
   after: 1 min
   by: probe
-  do: "`fab renew`"
+  do: "`standfastctl renew`"
 clock:
   means: no time server was heard for so long that the machine's clock may be wrong by 5 s or more
   after: 10 min
@@ -124,7 +124,7 @@ stranger-COLLECTOR:
   means: a program that is not Standfast's joined a collector's group; what it reads is not stored
   after: 1 min
   by: collector
-  do: stop it, or give it a group of its own; then `fab audit`, and `fab refill`
+  do: stop it, or give it a group of its own; then `standfastctl audit`, and `standfastctl refill`
 damaged-TOPIC:
   means: a consumer met a damaged record at its leader, and waits there
   after: at once
@@ -149,7 +149,7 @@ undelivered-HOST:
   means: a machine cannot deliver its alarms to the inventory's `alert:`; a monitor sends this one in its place
   after: the third failed attempt, 15 s
   by: alert service
-  do: "`fab status` shows its alarms; `fab test-alarm` says why they fail, and ends this one once they arrive"
+  do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why they fail, and ends this one once they arrive"
 other:
   means: a server, a script of yours or a person wrote a line at priority crit, with a cause that is none of these
   after: at once
@@ -167,13 +167,13 @@ unreachable:
   by: Prometheus
   wakes: true
   lag: 10
-  do: "`fab status`; if the cluster is well, look at the monitor's network, and at `fab certs`"
+  do: "`standfastctl status`; if the cluster is well, look at the monitor's network, and at `standfastctl certs`"
   rule: absent(up{$cluster} == 1)
 not-scraped:
   means: a machine's metrics cannot be read, or its probe or a JMX agent gives none; its rules are blind
   after: 3 min
   by: Prometheus
-  do: "`fab status`; `journalctl -u standfast-metrics -u standfast-probe` there"
+  do: "`standfastctl status`; `journalctl -u standfast-metrics -u standfast-probe` there"
   rule: >-
     count by (host) (
       (up{$cluster} unless node_time_seconds{$cluster} - standfast_probe_timestamp_seconds{$cluster} < 60)
@@ -183,13 +183,13 @@ under-replicated:
   means: a broker has replicas that are out of sync
   after: 5 min
   by: Prometheus
-  do: "`fab status` says why; after `fab add` or `fab replace` they are still being copied"
+  do: "`standfastctl status` says why; after `standfastctl add` or `standfastctl replace` they are still being copied"
   rule: min by (machine) (standfast_broker_replicas{$cluster} - standfast_broker_in_sync_replicas{$cluster}) > 0
 controllers:
   means: no broker is the controller, or several think that they are; a dead leader is not replaced
   after: 2 min
   by: Prometheus
-  do: "`fab status`; `journalctl -u kafka` on the hosts that claim it"
+  do: "`standfastctl status`; `journalctl -u kafka` on the hosts that claim it"
   rule: >-  # only where each broker that lives is heard
     sum(kafka_active_controller{$cluster}) != 1
     unless count(kafka_active_controller{$cluster}) < max(sum by (host) (standfast_broker_up{$cluster}))
@@ -198,7 +198,7 @@ min-isr-differs:
   after: 4 min
   lag: 90
   by: Prometheus
-  do: "`fab plan` shows it, and `make deploy` puts it back; `fab timeline` may say who it was"
+  do: "`standfastctl plan` shows it, and `standfastctl deploy` puts it back; `standfastctl timeline` may say who it was"
   rule: >-
     (max by (topic) (standfast_topic_min_in_sync_replicas{$cluster}) < on (topic) ($min_isr))
     unless on () standfast_guardian_lowered_topics{$cluster} > 0
@@ -207,7 +207,7 @@ throttle-left:
   after: 5 min
   lag: 90
   by: Prometheus
-  do: "`fab status` names the command that takes it away"
+  do: "`standfastctl status` names the command that takes it away"
   rule: >-
     min by (topic) (standfast_topic_throttled{$cluster}) == 1
     unless on () standfast_broker_replicas{$cluster} > standfast_broker_in_sync_replicas{$cluster}
@@ -216,26 +216,26 @@ canary:
   after: 4 min
   lag: 90
   by: Prometheus
-  do: "`make verify` sends one, and says what the broker answers"
+  do: "`standfastctl verify` sends one, and says what the broker answers"
   rule: max by (partition) (standfast_canary_acknowledged{$cluster}) == 0
 feed-waits:
   means: a feed has had records under way for a minute without any acknowledgement
   after: 90 s
   lag: 90
   by: Prometheus
-  do: "`fab status`; if the cluster is well, the feed's own output says what refuses it"
+  do: "`standfastctl status`; if the cluster is well, the feed's own output says what refuses it"
   rule: standfast_feed_waiting_seconds > 60  # of any machine: feeds run elsewhere
 above-promise:
   means: more came in within the last day than `promise.bytes_per_day`; the disks may not hold the days that are promised
   after: 30 s
   by: Prometheus
-  do: "put the true figure into the inventory; `fab plan` says whether the disks hold it"
+  do: "put the true figure into the inventory; `standfastctl plan` says whether the disks hold it"
   rule: sum(increase(kafka_received_bytes_total{$cluster, $stream}[1d])) > $bytes_per_day
 disk-fills:
   means: less than a fifth of a disk is free, and at the rate of the last six hours it is full within a day
   after: 5 min
   by: Prometheus
-  do: "`du -xh --max-depth=2 /` there: is it Kafka, or something else? `fab prune`"
+  do: "`du -xh --max-depth=2 /` there: is it Kafka, or something else? `standfastctl prune`"
   rule: >-
     standfast_disk_free_bytes{$cluster} / standfast_disk_size_bytes{$cluster} < 0.2
     and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0
@@ -243,13 +243,13 @@ not-rolled:
   means: a deploy staged a change more than a day ago, and no roll has made it live
   after: 30 s
   by: Prometheus
-  do: "`fab plan`, then `fab roll`"
+  do: "`standfastctl plan`, then `standfastctl roll`"
   rule: time() - min by (service) (standfast_set_due_timestamp_seconds{$cluster}) > 86400
 audit-failed:
   means: the last audit found records missing or changed in a sink, or could not read everything
   after: 30 s
   by: Prometheus
-  do: "[refill](operations.md#something-is-missing-in-a-database) while the log has them; then `fab audit` again"
+  do: "[refill](operations.md#something-is-missing-in-a-database) while the log has them; then `standfastctl audit` again"
   rule: >-
     count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))
@@ -257,5 +257,5 @@ audit-old:
   means: the last audit is older than half of `promise.retention_days`; a hole could leave the log unseen
   after: 30 s
   by: Prometheus
-  do: "`fab audit`, best by cron each night"
+  do: "`standfastctl audit`, best by cron each night"
   rule: time() - max by (collector) (standfast_audit_timestamp_seconds{$cluster, $collectors}) > $retention_seconds / 2

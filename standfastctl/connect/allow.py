@@ -28,7 +28,7 @@ def command(names: Iterable[str], again: str = "") -> str:
     values = {name: os.environ.get(name, "") for name in ("INVENTORY", WITHOUT)}
     values[ALLOW] = ",".join(sorted({*allowed(), *names}))
     settings = [f"{name}={shlex.quote(value)}" for name, value in values.items() if value]
-    return " ".join([*settings, again or os.environ.get(RETRY) or "make deploy"])
+    return " ".join([*settings, again or os.environ.get(RETRY) or "standfastctl deploy"])
 
 
 def missing(changes: Iterable[Refusal], again: str = "") -> str:

@@ -147,7 +147,7 @@ def missing(folder: Path) -> str:
     """The sentence on a folder that holds no authority."""
     return (
         f"{folder} holds no authority. The first deploy makes one; for a cluster that runs, "
-        "restore the folder, or else: fab authority --lost"
+        "restore the folder, or else: standfastctl authority --lost"
     )
 
 

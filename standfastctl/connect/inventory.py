@@ -67,7 +67,10 @@ def at_its_stage(of: Cluster) -> Cluster:
     try:
         return stages.at(of, stages.read(json.loads(path.read_text("utf-8"))))
     except (OSError, KeyError, TypeError, ValueError) as error:
-        die(f"{path} cannot be read ({error}): remove it; fab secure --dry asks the machines")
+        die(
+            f"{path} cannot be read ({error}): remove it; "
+            "standfastctl secure --dry asks the machines"
+        )
 
 
 def note(of: Cluster, move: Securing | None) -> None:

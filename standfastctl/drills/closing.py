@@ -84,7 +84,7 @@ def try_next(cluster: Cluster, page: str) -> RenderableType:
             f'{given}.venv/bin/python -m lab ssh {host} "bash -lc {topics}"'
         ),
         "the cluster's page, live in your browser": f"{given}.venv/bin/fab page --serve",
-        "check everything, as on a production cluster": f"{given}make verify",
+        "check everything, as on a production cluster": f"{given}standfastctl verify",
     }
     lines = [Text("\nThe lab is up. Three things to try next:", "bold")]
     for why, command in commands.items():

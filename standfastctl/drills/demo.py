@@ -95,7 +95,7 @@ def deploy(screen: Screen, cluster: Cluster) -> None:
         if done.code:
             raise Failed(f"the deploy: {_last_words(log)}")
     if " is stale: " in done.text:
-        with screen.doing("Making live what was staged: fab roll"):
+        with screen.doing("Making live what was staged: standfastctl roll"):
             rolled = fab.roll(cluster.path)
         if rolled.code:
             raise Failed(f"the roll: {rolled.text.strip().splitlines()[-1]}")
@@ -265,7 +265,7 @@ class Demo:
 
     def verify(self) -> bool:
         """Run the verification as `make verify` does. Returns whether it passed."""
-        self.screen.say("make verify: is the cluster what the inventory says?")
+        self.screen.say("standfastctl verify: is the cluster what the inventory says?")
         self.screen.console.file.flush()
         done = subprocess.run(
             [sys.executable, "-m", "standfastctl.verify"], cwd=PROJECT, check=False

@@ -26,7 +26,9 @@ def main() -> int:
     """Push, and return the exit code: 0, 1 where a host did not take it, 2 for what is no lab."""
     cluster = connect.cluster()
     if not cluster.is_lab:
-        connect.die(f"{cluster.path.name}: is no lab: make deploy, then fab roll", code=2)
+        connect.die(
+            f"{cluster.path.name}: is no lab: standfastctl deploy, then standfastctl roll", code=2
+        )
     lab, began = Lab.load(cluster.path), time.monotonic()
     pack = ["tar", "-C", "consumers", "--exclude", "__pycache__", "-c", "standfast"]
     code = subprocess.run(pack, cwd=HOME, stdout=subprocess.PIPE, check=True).stdout

@@ -39,7 +39,9 @@ def main() -> int:
     except (OSError, Overdue) as error:
         connect.die(str(error))
     except KeyboardInterrupt:
-        connect.die("interrupted; `make deploy` and `fab roll` put the lab back", code=130)
+        connect.die(
+            "interrupted; `standfastctl deploy` and `standfastctl roll` put the lab back", code=130
+        )
     print("\n".join(wrong) or "no rule fired, and every record is there")
     return 1 if wrong else 0
 

@@ -86,7 +86,7 @@ class Operator:
             if status["state"] == "full":
                 return None
             step = status["next"].partition(";")[0]
-            if re.match(r"fab (?!status)|make ", step) or self._dark(status["next"]):
+            if re.match(r"standfastctl (?!status)|make ", step) or self._dark(status["next"]):
                 return status
         raise Overdue(f"for {PATIENCE:.0f} s: {status['headline']}; next: {status['next']}")
 
@@ -99,15 +99,15 @@ class Operator:
         return [name for name in self.cluster.nodes if name in off and {name, "them"} & {*words}]
 
     def _do(self, step: str) -> None:
-        if step == "make deploy":
+        if step == "standfastctl deploy":
             deployed = deploy(self.cluster.path)
             assert deployed.code == 0, deployed.last_words
-        elif step.startswith("fab "):
+        elif step.startswith("standfastctl "):
             words = shlex.split(re.sub(r"FILE,.*", "none", step))[1:]
             done = fab(self.cluster.path, *words, *self._answers(words[0]), seconds=LONGEST)
             connect.read_ssh_anew()  # it may have noted new machines' keys
             self.say(f"  ended with {done.code} after {done.seconds:.0f} s")
-            handed_over = re.search(r"next: fab (restore|rescue)|--discard", done.text)
+            handed_over = re.search(r"next: standfastctl (restore|rescue)|--discard", done.text)
             # A dead letter that went with a disk cannot be refilled; the verification must pass.
             unfit = re.search(r"no sink takes them.* 0 failed", done.text, re.S)
             assert "refused" not in done.text, done.text

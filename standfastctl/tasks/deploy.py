@@ -48,7 +48,10 @@ def deploy(
         try:  # monitors first: one may hold the database that a new host must reach
             _run(cluster, monitors, voters, True, part)
         except OSError:
-            print("standfast: it goes on without the monitor; later: make deploy", file=sys.stderr)
+            print(
+                "standfast: it goes on without the monitor; later: standfastctl deploy",
+                file=sys.stderr,
+            )
     others = [name for name in cluster.there(cluster.machines) if name not in monitors]
     _run(cluster, only or others, voters, quiet, part)
 
@@ -60,7 +63,7 @@ def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part:
     command = [*program, "inventory/hosts.py", "deploy.py", "-y", *limit]
     environment = {**os.environ, "INVENTORY": str(cluster.path), PART: part}
     if "restore" not in sys.argv:  # a restore cannot be repeated once it deploys
-        environment[allow.RETRY] = shlex.join(["fab", *sys.argv[1:]])
+        environment[allow.RETRY] = shlex.join(["standfastctl", *sys.argv[1:]])
     if voters:
         environment[connect.VOTERS] = voters
     done = subprocess.run(

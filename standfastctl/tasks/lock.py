@@ -158,7 +158,7 @@ class Lock:
         connect.each(left, self._take)
         if self._machines and not any(map(self._has, self._machines)):
             why = self._why.get(self._machines[0], "its session ended")
-            raise Held(f"no machine could be locked ({why})\nnext: fab status")
+            raise Held(f"no machine could be locked ({why})\nnext: standfastctl status")
 
     def unbroken(self) -> bool:
         """Whether a machine answers that it still holds the lock. One is enough: any other command

@@ -33,7 +33,7 @@ def findings(cluster: Cluster, host: str, rules: Rules) -> list[Finding]:
             f"{one.principal}: {one.operation} on {one.kind} {one.name}",
             "enforced",
             "unknown to this broker",
-            restart if one in others else f"make deploy; if that does not help, {restart}",
+            restart if one in others else f"standfastctl deploy; if that does not help, {restart}",
         )
         for one in sorted((wanted | others) - set(mine))
     ]

@@ -84,7 +84,7 @@ def look(
         answer = run(cluster, machine, ask.command(asked))
     except OSError as error:
         if "python3" in str(error):
-            sentence = f"nothing of Standfast is installed there ({error}): make deploy"
+            sentence = f"nothing of Standfast is installed there ({error}): standfastctl deploy"
             raise OSError(sentence) from None
         raise
     return snapshot.machine(json.loads(answer))

@@ -197,9 +197,12 @@ def main(argv: Sequence[str] | None = None) -> int:
     there = [name for name, of in done.seen.items() if of.machine.set_of("base").installed]
     wrong = any(result.outcome == FAILED for result in done.results)
     if there:
-        say = f"{cluster.name} is deployed on {listed(there)} already: `make verify` checks it"
+        say = (
+            f"{cluster.name} is deployed on {listed(there)} already: "
+            "`standfastctl verify` checks it"
+        )
     else:
-        say = "mend what is marked, and look again" if wrong else "`make deploy` may begin"
+        say = "mend what is marked, and look again" if wrong else "`standfastctl deploy` may begin"
     print(f"standfast: {say}", file=sys.stderr)
     return int(wrong)
 

@@ -17,11 +17,14 @@ from standfastctl.verify.outcome import unasked
 def lacking(sink: str, link: Mapping[str, Any] | None) -> str:
     """Return what the link that `standfast tally` reports lacks, with the remedy; "" if nothing."""
     if link is None:
-        return "this host's standfast does not report the link: make deploy"
+        return "this host's standfast does not report the link: standfastctl deploy"
     if link["sslmode"] == "verify-full" and link["encrypted"]:
         return ""
     how = "the server's name is not verified" if link["encrypted"] else "records cross in plaintext"
-    remedy = f"set sinks.{sink}.authority and sslmode: verify-full, then make deploy and fab roll"
+    remedy = (
+        f"set sinks.{sink}.authority and sslmode: verify-full, "
+        "then standfastctl deploy and standfastctl roll"
+    )
     return f"{how} (sslmode {link['sslmode']}): {remedy}"
 
 

@@ -27,9 +27,13 @@ pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
 def test_all_certificates_are_renewed_under_a_stream(cluster: Cluster, figure: Figure) -> None:
     before = servers(cluster)
     with flowing(cluster, "renew", LITTLE) as stream:
-        with stream.fault("fab renew"):
+        with stream.fault("standfastctl renew"):
             went_well(fab(cluster.path, "renew"))
-        figure("fab renew: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
+        figure(
+            "standfastctl renew: acknowledgements paused",
+            stream.faults[-1].acknowledged.worst,
+            PAUSE,
+        )
     assert servers(cluster) == before
     went_well(fab(cluster.path, "certs"))  # the consumers show theirs as well
 
@@ -70,7 +74,7 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
                 lambda: unit(cluster, dead, "kafka.service").restarts > 0, LONG, "it to fail"
             )
             status = fab(cluster.path, "status")
-            assert "fab renew" in status.text, status.text
+            assert "standfastctl renew" in status.text, status.text
             assert fab(cluster.path, "certs").code == 1
         finally:
             began = time.monotonic()

@@ -59,7 +59,7 @@ def ground(
         found, seconds = until(cluster, word)
         assert headline in found["headline"]
         assert found["next"].startswith(f"switch {' and '.join(sorted(dead))} on, or mend the")
-        figure(f"fab status, machines dead: {len(dead)}", seconds, DEAD)
+        figure(f"standfastctl status, machines dead: {len(dead)}", seconds, DEAD)
         if word == "last stand":
             for task in (["plan"], ["roll", "--yes"]):
                 refused = fab(cluster.path, *task)

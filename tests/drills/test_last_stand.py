@@ -113,7 +113,7 @@ def test_the_survivor_takes_writes_alone(
     done = last_stand(cluster, survivor, "--off", ",".join(dead))
     assert done.code == 0, done.text
     assert f"{survivor} takes writes" in done.text
-    assert f"fab rejoin {dead[0]}" in done.text, "it does not say how it goes on"
+    assert f"standfastctl rejoin {dead[0]}" in done.text, "it does not say how it goes on"
     stream.flows()
     first = (min(t for times in stream.history.at.values() for t in times if t > at) - at) / 1000
     figure("last stand by hand: from the command to the first acknowledgement", first, FIRST)
@@ -146,7 +146,7 @@ def test_the_old_majority_that_is_switched_on_too_early_stays_out(
     def said() -> bool:
         """That it must not start, and who brings it back."""
         stay_out()
-        return "fab rejoin" in hosts.journal(cluster, early[0], "zookeeper", at)
+        return "standfastctl rejoin" in hosts.journal(cluster, early[0], "zookeeper", at)
 
     wait_until(said, LONG, "the gate to say why", every=0.5)
     until = time.monotonic() + WATCHED

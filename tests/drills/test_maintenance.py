@@ -30,12 +30,14 @@ def test_each_machine_is_rebooted_once_though_the_command_is_killed(
 ) -> None:
     before = boots(cluster)
     with flowing(cluster, "reboot", LITTLE) as stream:
-        with stream.fault("fab reboot all"):
+        with stream.fault("standfastctl reboot all"):
             with Running(cluster.path, "reboot", "all") as running:
                 first = running.says("healthy after", LONGEST).split()[1].rstrip(":")
             done = went_well(fab(cluster.path, "reboot", "all", seconds=LONGEST))
         figure(
-            "fab reboot all: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE
+            "standfastctl reboot all: acknowledgements paused",
+            stream.faults[-1].acknowledged.worst,
+            PAUSE,
         )
     assert first in cluster.nodes
     assert f"{first}: rebooting" not in done.text
@@ -51,10 +53,12 @@ def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_mach
     connect.run(cluster, asks, "touch /run/reboot-required")
     booted, before = boots(cluster), servers(cluster)
     with flowing(cluster, "patch", LITTLE) as stream:
-        with stream.fault("fab patch all"):
+        with stream.fault("standfastctl patch all"):
             went_well(fab(cluster.path, "patch", "all", seconds=LONGEST))
         figure(
-            "fab patch all: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE
+            "standfastctl patch all: acknowledgements paused",
+            stream.faults[-1].acknowledged.worst,
+            PAUSE,
         )
     assert [name for name, boot in boots(cluster).items() if boot != booted[name]] == [asks]
     after = servers(cluster)
@@ -66,7 +70,7 @@ def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_mach
 def test_what_was_put_aside_is_named_and_removed(cluster: Cluster) -> None:
     host, aside = next(iter(cluster.hosts)), f"{KAFKA}/damaged"
     connect.run(cluster, host, sh(f"mkdir -p {aside}", f"fallocate -l 5MB {aside}/old"))
-    assert "fab prune" in fab(cluster.path, "status").text
+    assert "standfastctl prune" in fab(cluster.path, "status").text
     assert aside in went_well(fab(cluster.path, "prune", "--yes")).text
     assert "damaged" not in connect.run(cluster, host, f"ls {KAFKA}")
-    assert "fab prune" not in went_well(fab(cluster.path, "status")).text
+    assert "standfastctl prune" not in went_well(fab(cluster.path, "status")).text

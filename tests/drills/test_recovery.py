@@ -50,7 +50,7 @@ def test_two_hosts_are_destroyed(it, figure):
     began = time.monotonic()
     operator = advised(it, *destroyed)
     figure("two destroyed hosts: from the first advice to full", time.monotonic() - began)
-    assert operator.steps[-1] == f"fab replace {','.join(destroyed)}"
+    assert operator.steps[-1] == f"standfastctl replace {','.join(destroyed)}"
     nothing_is_missing_or_twice(it.stream)
 
 
@@ -106,5 +106,9 @@ def test_the_voters_lose_their_data(kept, it):
     connect.each(names, lambda name: it.run(name, "systemctl stop zookeeper", 90))
     for name in names:
         it.run(name, "rm -rf /var/lib/zookeeper/*/version-2 && systemctl start zookeeper", 90)
-    assert advised(it).steps[0].startswith("fab last-stand" if kept else "fab restore")
+    assert (
+        advised(it)
+        .steps[0]
+        .startswith("standfastctl last-stand" if kept else "standfastctl restore")
+    )
     nothing_is_missing_or_twice(it.stream)

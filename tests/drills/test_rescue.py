@@ -42,7 +42,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
 
             def shown() -> str:
                 done = fab(cluster.path, "rescue")
-                if f"fab rescue --elect {name}/0" not in done.text:
+                if f"standfastctl rescue --elect {name}/0" not in done.text:
                     raise NotYet(done.text)
                 assert done.code == 1
                 return done.text

@@ -334,6 +334,6 @@ def test_ctrl_c_ends_a_roll_after_the_host_it_is_at(
         done = rolling.end()
     assert done.code == 130, done.text
     assert f"kafka on {first}: healthy" in done.text
-    assert "fab roll goes on from there" in done.text
+    assert "standfastctl roll goes on from there" in done.text
     again = went_well(roll(changed))
     assert f"kafka on {first}: restarting" not in again.text

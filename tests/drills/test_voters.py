@@ -86,7 +86,7 @@ def test_the_ensemble_gets_the_voters_of_the_inventory(
     path = inventories[name]
     refused = deploys.deploy(path)
     assert refused.code, "a deploy changed the voters"
-    assert "fab move-voter" in refused.text
+    assert "standfastctl move-voter" in refused.text
     with stream.fault(f"{name}: the voters change"):
         done = fab(path, "move-voter")
         assert done.code == 0, done.text

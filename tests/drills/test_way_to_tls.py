@@ -46,7 +46,7 @@ def test_a_move_that_was_killed_goes_back_and_loses_no_record(
             with Running(secure, *words) as running:
                 running.says(f"^stage {stage}: ", LONGEST)
                 running.says("healthy after", LONGEST)
-            assert "fab secure" in fab(secure, "status").text
+            assert "standfastctl secure" in fab(secure, "status").text
         went_well(fab(secure, "secure", "--back", seconds=LONGEST))
     assert deploy(plain).changes == 0
 
@@ -55,21 +55,25 @@ def test_a_running_cluster_moves_to_tls_and_loses_no_record(
     cluster: Cluster, plain: Path, secure: Path, figure: Figure, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before, refused = load(plain), deploy(secure)
-    assert (refused.code, "fab secure" in refused.text) == (1, True), refused.text
+    assert (refused.code, "standfastctl secure" in refused.text) == (1, True), refused.text
     with flowing(before, "plaintext", LITTLE) as stream:
-        with stream.fault("fab secure"):
+        with stream.fault("standfastctl secure"):
             done = went_well(fab(secure, "secure", seconds=LONGEST))
-        figure("fab secure: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-        figure("fab secure: the whole", done.seconds)
+        figure(
+            "standfastctl secure: acknowledgements paused",
+            stream.faults[-1].acknowledged.worst,
+            PAUSE,
+        )
+        figure("standfastctl secure: the whole", done.seconds)
         early = fab(secure, "secure", "--close")
         assert (early.code, "port 9092 still serves" in early.text) == (1, True), early.text
     del stream.seen  # its clients are connected to the plaintext port
     monkeypatch.setenv(clients.IDENTITY, str(secure.parent / "authority/operator"))
     with flowing(load(secure), "tls", LITTLE) as stream:
-        with stream.fault("fab secure --close"):
+        with stream.fault("standfastctl secure --close"):
             went_well(fab(secure, "secure", "--close", seconds=LONGEST))
         figure(
-            "fab secure --close: acknowledgements paused",
+            "standfastctl secure --close: acknowledgements paused",
             stream.faults[-1].acknowledged.worst,
             PAUSE,
         )

@@ -92,7 +92,7 @@ def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Pat
             "kafka.service is stale: the roll, without a restart, makes it live",
             "num.io.threads: 8 (the default) -> 9",
             "zookeeper.service is stale: only a restart makes it live",
-            "fab plan shows what a roll would do; fab roll makes it live",
+            "standfastctl plan shows what a roll would do; standfastctl roll makes it live",
         )
         everywhere = f"[{', '.join(cluster.hosts)}] kafka.service is stale"
         assert done.text.count("kafka.service is stale") == done.text.count(everywhere) == 1
@@ -269,7 +269,10 @@ def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
         done = deploy(changed)
         assert done.code == 0, done.last_words
         assert_one_message(
-            done, f"[{victim}] zookeeper.service does not run", "left to the roll", "fab roll"
+            done,
+            f"[{victim}] zookeeper.service does not run",
+            "left to the roll",
+            "standfastctl roll",
         )
         assert unit(cluster, victim, "zookeeper.service").state == "inactive"
         assert of(links(cluster), "current") == of(was, "current")

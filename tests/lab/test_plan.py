@@ -62,7 +62,11 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
         topics__trades__settings={"max.message.bytes": "2000000"},
     )  # fmt: skip
     code, found = as_json(changed)
-    assert (code, found["exit"], found["next"]) == (2, 2, "make deploy, then fab roll")
+    assert (code, found["exit"], found["next"]) == (
+        2,
+        2,
+        "standfastctl deploy, then standfastctl roll",
+    )
     restarts, (applied,) = found["restarts"], found["applied"]
     assert {row["service"]: row["hosts"] for row in restarts} == {"zookeeper": [*cluster.voters]}
     assert (applied["service"], applied["hosts"]) == ("kafka", [*cluster.hosts])
@@ -95,7 +99,7 @@ def test_what_a_cluster_with_data_is_refused_is_an_error(cluster: Cluster, tmp_p
         "voters": "1 2 4 5 9",
         "topics.trades.partitions": "3",
     }
-    assert found["next"] == "put back what is refused, then fab plan"
+    assert found["next"] == "put back what is refused, then standfastctl plan"
 
 
 def test_a_machine_that_cannot_be_asked_makes_it_no_plan(cluster: Cluster, lab: Lab) -> None:

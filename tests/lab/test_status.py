@@ -58,7 +58,7 @@ def until(cluster: Cluster, state: str, seconds: float = LONG) -> tuple[dict[str
             raise NotYet(found["headline"])
         return found, took
 
-    return wait_until(called, seconds, f"fab status to say {state}", every=0.2)
+    return wait_until(called, seconds, f"standfastctl status to say {state}", every=0.2)
 
 
 def test_all_alive_is_full_and_said_at_once(cluster: Cluster, figure: Figure) -> None:
@@ -71,7 +71,7 @@ def test_all_alive_is_full_and_said_at_once(cluster: Cluster, figure: Figure) ->
         assert all(p["state"] == "active" for p in host["processes"].values()), name
     assert {n for n, h in found["hosts"].items() if h["controller"]} < set(cluster.hosts)
     assert all(group["records"] is not None for group in found["groups"].values())
-    figure("fab status, all alive", min(once, twice), ALIVE)
+    figure("standfastctl status, all alive", min(once, twice), ALIVE)
 
 
 def test_a_stopped_consumer_is_named_and_costs_no_redundancy(cluster: Cluster) -> None:

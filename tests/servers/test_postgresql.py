@@ -334,7 +334,7 @@ def test_a_try_leaves_tables_of_an_earlier_version_alone(
         old.execute("GRANT SELECT ON ALL TABLES IN SCHEMA public TO guest")
         assert tried(tmp_path, database) == 0
         assert old.execute("SELECT version FROM standfast_schema").fetchall() == [(1,)]
-    assert "fab roll" in capsys.readouterr().out
+    assert "standfastctl roll" in capsys.readouterr().out
 
 
 def test_a_reader_sees_one_moment_of_the_sink(sink: PostgresSink, database: Connect) -> None:

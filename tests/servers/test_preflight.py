@@ -92,7 +92,7 @@ def test_machines_that_are_fit_pass_and_what_a_deploy_copes_with_is_named(
     assert "✗" not in text, text
     assert "log-in shell that is silent (kafka3): bash -l prints 'Welcome to our company'" in text
     assert f"ssh goes to 127.0.0.1:{lab.machines['kafka1'].port} in place of 127.0.0.2:22" in text
-    assert text.endswith("standfast: `make deploy` may begin\nexit 0")
+    assert text.endswith("standfast: `standfastctl deploy` may begin\nexit 0")
 
 
 def test_what_is_in_the_way_is_named_with_its_remedy(

@@ -89,7 +89,9 @@ def test_an_import_that_leads_back_up_is_not_allowed(importer: str, imported: st
     assert not may_import(importer, imported)
 
 
-@pytest.mark.parametrize("package", ["standfastctl/cluster", "consumers/standfast", "standfastctl/tasks"])
+@pytest.mark.parametrize(
+    "package", ["standfastctl/cluster", "consumers/standfast", "standfastctl/tasks"]
+)
 def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(package: str) -> None:
     folder = ROOT / package
     beside = sorted(path.name for path in folder.iterdir() if path.is_file())

@@ -147,7 +147,7 @@ class World:
     def do(self, advice):
         """Follow the advice: its first clause if that is a command, or else switch machines on."""
         step = advice.partition(";")[0]
-        if not step.startswith(("fab ", "make ")) and (on := re.search("switch (.+?) on", advice)):
+        if not step.startswith("standfastctl ") and (on := re.search("switch (.+?) on", advice)):
             words = set(re.findall(r"\w+", on[1]))
             for machine in (m for name, m in self.of.items() if {name, "them"} & words):
                 machine.state = {OFF: UP, DESTROYED: REKEYED}.get(machine.state, machine.state)

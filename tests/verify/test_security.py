@@ -25,7 +25,7 @@ def test_every_identity_is_good_for_months(looks: Looks, secured: str) -> None:
     found = due(wanted, there, authority.load(cluster).certificates, datetime.now(UTC))
     hold(
         [
-            Finding(f"identity {one.name}", "good for months", f"it {why}", "make deploy")
+            Finding(f"identity {one.name}", "good for months", f"it {why}", "standfastctl deploy")
             for one, why in found.items()
         ]
     )
@@ -67,7 +67,11 @@ def test_nobody_is_let_in_without_a_certificate(
     doors: dict[tuple[str, str, str], bool], closed: str
 ) -> None:
     """nobody in without a certificate"""
-    look = "fab secure" if connect.cluster().securing else "fab plan; fab roll"
+    look = (
+        "standfastctl secure"
+        if connect.cluster().securing
+        else "standfastctl plan; standfastctl roll"
+    )
     hold(
         [
             Finding(at, "shut to strangers", f"open {how}", look)
@@ -81,7 +85,7 @@ def test_an_application_is_let_in_with_its_password(application: str, broker: st
     """{application} let in with its password"""
     cluster = connect.cluster()
     why = kept_out(cluster, application, cluster.passwords()[application], broker)
-    next_ = "make deploy, then fab roll"
+    next_ = "standfastctl deploy, then standfastctl roll"
     hold([Finding(f"application {application}", "let in", why, next_)] if why else [])
 
 

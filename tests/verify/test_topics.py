@@ -29,7 +29,7 @@ def test_every_topic_is_as_declared(looks: Looks) -> None:
                 f"{c.topic}: {c.name}",
                 c.expected,
                 c.found or "nothing",
-                f"{c.sentence}; make deploy",
+                f"{c.sentence}; standfastctl deploy",
             )
             for c in differences(looks.sets(name), seen)
         ]

@@ -82,6 +82,6 @@ def _tried(open_sink: Callable[..., Sink], keep: bool) -> str:
             if sink.takes(Record("", "", 0, 0, None, None, [], 0, None, None, None, b"")):
                 return "takes records"
     except Outdated:  # a collector stores there already; a deploy leaves its tables alone
-        return "has tables of an earlier version, which fab roll brings to this one"
+        return "has tables of an earlier version, which standfastctl roll brings to this one"
     what = "refuses every record; next: look at the columns and constraints of its table records"
     raise Failure(sink.name, what)

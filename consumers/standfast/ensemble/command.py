@@ -100,7 +100,8 @@ def narrow(places: Places, record: Record) -> None:
     textfile.write(places.narrowed / RECORD, record.dump())
     textfile.write(
         places.dropin,
-        f"# Put here by `fab last-stand`, taken away by `fab rejoin`: {places.narrowed / RECORD}\n"
+        "# Put here by `standfastctl last-stand`, taken away by `standfastctl rejoin`: "
+        f"{places.narrowed / RECORD}\n"
         f"[Service]\nEnvironment=PROPERTIES={properties}\n",
     )
     places.left_out.unlink(missing_ok=True)
@@ -122,7 +123,8 @@ def narrowed(places: Places, record: Record) -> str:
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(record.since))
     head = [
         f"# A last stand since {since}, by {record.by}: the voters that are left, alone.",
-        "# `fab rejoin HOST` brings the others back, one at a time, and removes this file at last.",
+        "# `standfastctl rejoin HOST` brings the others back, one at a time, "
+        "and removes this file at last.",
         "# A quorum of one must begin an epoch of its own, as any other does.",
         "standaloneEnabled=false",
         "",

@@ -174,4 +174,6 @@ def serving(others: Sequence[str], timeout: float) -> dict[str, frozenset[int]]:
 
 def leave_out(places: Places) -> None:
     """Note that this voter was left out. Raises OSError."""
-    textfile.write(places.left_out, "fab rejoin takes this away; without it this voter starts\n")
+    textfile.write(
+        places.left_out, "standfastctl rejoin takes this away; without it this voter starts\n"
+    )

@@ -45,6 +45,7 @@ class Expiry:
             return
         self._next = now + DAY
         clients.log("feed").warning(
-            "certificates in %s are valid until %s: install the folder of `fab identity`, and "
+            "certificates in %s are valid until %s: "
+            "install the folder of `standfastctl identity`, and "
             "restart", self._folder, time.strftime("%F %R UTC", time.gmtime(self._at)),
         )  # fmt: skip

@@ -119,7 +119,10 @@ class Sender:
             self._refresh_limit()
         if self._limit is None:
             why = f"max.message.bytes of {self.topic} cannot be read"
-            remedy = "grant DescribeConfigs (make deploy), or set the producer's message.max.bytes"
+            remedy = (
+                "grant DescribeConfigs (standfastctl deploy), "
+                "or set the producer's message.max.bytes"
+            )
             raise Unsendable(f"Message size too large: over {self._sure}, and {why}; {remedy}")
         if size > self._limit:
             raise self._too_large()

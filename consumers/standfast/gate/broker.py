@@ -301,12 +301,12 @@ def _refusal(steps: Mapping[str, Step | set[int]], faults: Mapping[str, Fault]) 
     if last:
         return (
             f"{len(last)} of its copies are damaged, and each is the last one in sync: "
-            f"{_some(last)}; next: fab rescue"
+            f"{_some(last)}; next: standfastctl rescue"
         )
     left = [str(fault) for name, fault in faults.items() if steps.get(name) is not Step.START]
     return (
         f"{len(left)} of its copies are damaged, and nobody took over who is in sync: "
-        f"{_some(left)}; look at the other brokers first: fab status"
+        f"{_some(left)}; look at the other brokers first: standfastctl status"
     )
 
 

@@ -100,7 +100,7 @@ def _left_out(args: argparse.Namespace, others: list[str]) -> str:
         elif not places.left_out.exists():
             return ""
     return (
-        f"since a last stand {where} serves without it; fab rejoin brings it back. Only "
+        f"since a last stand {where} serves without it; standfastctl rejoin brings it back. Only "
         f"where that ensemble is gone for good: rm {places.left_out}"
     )
 

@@ -33,8 +33,8 @@ def stranger(data: Path, known: str) -> str:
     meta = data / small_files.META
     mine = (small_files.properties(meta) or {}).get("cluster.id", "")
     if not (mine or known) and meta.exists() and any(data.glob("*/*.log")):
-        return f"{meta} is damaged, and ZooKeeper knows no cluster; next: fab restore"
+        return f"{meta} is damaged, and ZooKeeper knows no cluster; next: standfastctl restore"
     if mine in ("", known):
         return ""
     there = f"knows cluster {known}" if known else "knows no cluster: it lost its data"
-    return f"its data are of cluster {mine}, and ZooKeeper {there}; next: fab restore"
+    return f"its data are of cluster {mine}, and ZooKeeper {there}; next: standfastctl restore"

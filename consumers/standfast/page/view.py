@@ -173,7 +173,7 @@ class View:
 
     def _audit(self, name: str) -> list[Cell]:
         if not (audits := self.all("audit_timestamp_seconds", collector=name)):
-            never = Cell("none yet: fab audit", "unknown")
+            never = Cell("none yet: standfastctl audit", "unknown")
             return [never if self.heard else UNKNOWN, NOTHING, NOTHING]
         last = max(audits, key=lambda one: one.value)
         of = {"collector": name, "host": last.labels["host"]}

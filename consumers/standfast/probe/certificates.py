@@ -67,7 +67,9 @@ class Certificates(Turns):
             pass  # the broker does not answer: other checks report that
         if wrong and self._saying.now("certificate", "; ".join(wrong)):
             others = any(name == AUTHORITY or name.endswith(ELSEWHERE) for name in ending(until))
-            alarm("certificate", f"{'; '.join(wrong)}: fab {'certs' if others else 'renew'}")
+            alarm(
+                "certificate", f"{'; '.join(wrong)}: standfastctl {'certs' if others else 'renew'}"
+            )
         elif not wrong and self._saying.over("certificate"):
             over("certificate", "every certificate of this machine is good for longer")
 

@@ -205,7 +205,7 @@ class Sink(ABC):
         if version != schema.VERSION:
             what = f"its schema is version {version}, this program's is {schema.VERSION}: "
             if version < schema.VERSION:
-                remedy = "its collector brings it to that when it starts anew: fab roll"
+                remedy = "its collector brings it to that when it starts anew: standfastctl roll"
                 raise Outdated(self.name, what + remedy)
             remedy = "install the version of standfast that made it, or name another sink"
             raise UserError(self.name, what + remedy)

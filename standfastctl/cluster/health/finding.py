@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-DEPLOY = "make deploy"  # the remedy of many findings
+DEPLOY = "standfastctl deploy"  # the remedy of many findings
 
 
 @dataclass(frozen=True)

@@ -40,7 +40,7 @@ def versions(seen: MachineSeen) -> list[Finding]:
     wanted = re.sub(r"\D", "", release.java)
     for unit, version in seen.java.items():
         if version.split(".")[0] != wanted:
-            where = f"update-alternatives --display java; {DEPLOY}, then fab patch"
+            where = f"update-alternatives --display java; {DEPLOY}, then standfastctl patch"
             found.append(Finding(unit, f"Java {wanted}", version or "unknown", where))
     return found
 

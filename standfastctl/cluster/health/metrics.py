@@ -22,7 +22,12 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
     signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.collectors}
     signs["metrics"] = "node_textfile_scrape_error 0"
     return [
-        Finding(f"metrics of {service}", signs[service], "none", f"journalctl -u {unit}; fab plan")
+        Finding(
+            f"metrics of {service}",
+            signs[service],
+            "none",
+            f"journalctl -u {unit}; standfastctl plan",
+        )
         for service, unit in cluster.units(name).items()
         if service in signs and unit in running and f"\n{signs[service]}" not in text
     ]

@@ -83,7 +83,9 @@ def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
         ", ".join(sorted(of)) or "nothing" for of in (expected - actual, actual - expected)
     )
     shown = seen.complaint or f"{more} in place of {lacks}"
-    return [Finding(name, f"the inventory's {len(expected)} voters", shown, "fab move-voter")]
+    return [
+        Finding(name, f"the inventory's {len(expected)} voters", shown, "standfastctl move-voter")
+    ]
 
 
 def _lines(cluster: Cluster, voters: Mapping[str, Voter]) -> set[str]:
@@ -103,7 +105,7 @@ def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> lis
     missing controller. The broker of `but` may be missing.
     """
     if seen.complaint:
-        where = "make verify again once it serves"
+        where = "standfastctl verify again once it serves"
         return [Finding("brokers", "ZooKeeper's list of them", seen.complaint, where)]
     hosts = cluster.there(cluster.hosts).values()
     found = [f for h in hosts if h != but for f in registration(cluster, seen, h)]

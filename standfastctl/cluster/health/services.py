@@ -69,7 +69,7 @@ def current(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             why = ", ".join(_changed(here)) or "it was not restarted since"
             runs, staged = texts(here, here.running or here.current), texts(here, here.staged)
             how = "only a restart brings it" if difference(runs, staged).restart else "no restart"
-            where = f"what differs: {why} ({how}); fab roll"
+            where = f"what differs: {why} ({how}); standfastctl roll"
         expected = "staged, current and running one set"
         found.append(Finding(wanted.service, expected, f"stale: {now}", where))
     return found
@@ -141,7 +141,7 @@ def native_crypto(server: str, mapped: str) -> list[Finding]:
     if "libamazonCorrettoCryptoProvider" in mapped:
         return []
     found = "Java's own code, which takes more CPU"
-    where = f"fab roll, if it is stale; otherwise journalctl -u {server}"
+    where = f"standfastctl roll, if it is stale; otherwise journalctl -u {server}"
     return [Finding(f"{server}.service", "TLS by the native library", found, where)]
 
 

@@ -16,8 +16,8 @@ RUNBOOK = """\
 # Runbook: an alarm at a time
 
 `python -m cluster.monitoring` writes this page from `cluster/alarms.yml`. Capitals in a cause stand
-for a name. Whatever the alarm: `fab status` says how the cluster is now, and `fab timeline` how it
-came to that. [Who is told, and how often](operations.md#alarms).
+for a name. Whatever the alarm: `standfastctl status` says how the cluster is now, and
+`standfastctl timeline` how it came to that. [Who is told, and how often](operations.md#alarms).
 """
 METRICS = """\
 # Metrics

@@ -192,7 +192,7 @@ def _of_brokers(before: Deployed, changes: Topics) -> Iterator[Refusal]:
             yield Refusal(
                 (), f"broker {number}", "deployed", "not in the inventory",
                 f"it holds {change['found']} replicas, and the other machines would forget it",
-                f"{STALE} fab remove drains a broker first", f"broker:{number}",
+                f"{STALE} standfastctl remove drains a broker first", f"broker:{number}",
             )  # fmt: skip
 
 

@@ -16,12 +16,15 @@ WHY = (
     "one disk holds the only copy of what is written now, and the topics' min.insync.replicas and "
     "flush.messages are the guardian's until every partition has its copies in sync"
 )
-INSTEAD = "bring the other hosts back first, or replace them: fab status says how"
+INSTEAD = "bring the other hosts back first, or replace them: standfastctl status says how"
 NARROWED = (
     "ZooKeeper's ensemble is narrowed, and a voter that starts with the inventory's could make a "
     "second one"
 )
-REJOIN = "bring the others back first, by fab rejoin or fab replace: fab status says which"
+REJOIN = (
+    "bring the others back first, by standfastctl rejoin or standfastctl replace: "
+    "standfastctl status says which"
+)
 
 
 def refusals(cluster: Cluster, seen: Snapshot) -> list[Refusal]:

@@ -235,7 +235,7 @@ def _waiting(cluster: Cluster, seen: Snapshot, of: Sequence[Step]) -> list[str]:
         return []
     pairs = [(host, step.service) for step in of if not step.down for host in step.hosts]
     away = f"{listed(sorted(cluster.without))}: was not asked, as you say; what it misses is due"
-    again = "when it is back: fab plan says what"
+    again = "when it is back: standfastctl plan says what"
     return [f"{away} {again}", *held_back(cluster, seen.topics, pairs)]
 
 

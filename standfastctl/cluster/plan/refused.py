@@ -148,7 +148,9 @@ def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool
     there = {n: at for n, of in seen.items() if (at := stages.reached(of)) is not None}
     if cluster.securing and not there:
         why = "a move to TLS is noted, and nothing runs on these machines"
-        return [Refusal((), "security", "nothing", new, why, "fab secure --dry forgets it")]
+        return [
+            Refusal((), "security", "nothing", new, why, "standfastctl secure --dry forgets it")
+        ]
     most = 1 if securing or cluster.stage in there.values() else 0
     return [
         Refusal((name,), "security", stages.named(stage), new, about.why, about.instead)

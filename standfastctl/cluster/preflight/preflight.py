@@ -202,7 +202,10 @@ def same_files(mine: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
     """
     staged = {service: here.staged for service, here in seen.sets.items() if here.staged}
     other = [s.service for s in mine if staged.get(s.service, s.fingerprint) != s.fingerprint]
-    why = "fab plan names each difference; a second controller needs the same commit and inventory"
+    why = (
+        "standfastctl plan names each difference; "
+        "a second controller needs the same commit and inventory"
+    )
     return [Finding(listed(other), "as they were deployed last", "others", why)] if other else []
 
 

@@ -31,7 +31,7 @@ def unaware(seen: Snapshot, hosts: Iterable[Host], brokers: Collection[int]) -> 
             known = {}
         if unknown := [str(number) for number in sorted(brokers) if str(number) not in known]:
             why = seen.silence(host.name) or f"it does not know broker {listed(unknown)}"
-            fix = "make deploy, then fab roll --only guardian"
+            fix = "standfastctl deploy, then standfastctl roll --only guardian"
             found.append(Finding(host.name, "a guardian that knows every broker", why, fix))
     return found
 

@@ -104,7 +104,9 @@ def elsewhere(record: Narrowed, seen: Mapping[str, Sight]) -> Refused | None:
     if not serving:
         return None
     why = f"ZooKeeper serves, with other voters than the last stand's: {listed(serving)} says so"
-    return Refused(f"{why}. To narrow it now would make a second ensemble beside it", "fab status")
+    return Refused(
+        f"{why}. To narrow it now would make a second ensemble beside it", "standfastctl status"
+    )
 
 
 def last_stand(
@@ -120,25 +122,29 @@ def last_stand(
     serving = [name for name in left if seen[name].mode]
     if serving:
         why = f"ZooKeeper serves, with a quorum: {listed(serving)} says so"
-        return Refused(f"{why}. No last stand is needed: the guardian does what is", "fab status")
+        return Refused(
+            f"{why}. No last stand is needed: the guardian does what is", "standfastctl status"
+        )
     if host not in left:
         hosts = [name for name in left if name in cluster.hosts]
         there = f"those that can be are {listed(hosts)}" if hosts else "nor can any other host"
         why = f"{host} cannot be looked at ({seen[host].complaint}); {there}"
-        return Refused(why, f"fab last-stand {hosts[0]}" if hosts else f"ssh {host}")
+        return Refused(why, f"standfastctl last-stand {hosts[0]}" if hosts else f"ssh {host}")
     ill = {name: seen[name].fault for name in left if seen[name].fault}
     empty = [name for name in left if not seen[name].holds]
     used = [name for name in left if name not in ill and name not in empty]
     if not used and not dead:
-        return Refused("no voter has its data any more", "fab restore, with a backup or without")
+        return Refused(
+            "no voter has its data any more", "standfastctl restore, with a backup or without"
+        )
     if host not in used:
         what = ill.get(host) or "it holds no data"
         why = f"ZooKeeper's data on {host} cannot be used: {what}"
         other = "switch another machine on: one whose data are whole must lead"
-        return Refused(why, f"fab last-stand {used[0]}" if used else other)
+        return Refused(why, f"standfastctl last-stand {used[0]}" if used else other)
     if len(used) > len(cluster.voters) // 2:
         why = f"{listed(used)} are there, {len(used)} of {len(cluster.voters)}: enough for a quorum"
-        return Refused(why, "fab status: it says why they have none")
+        return Refused(why, "standfastctl status: it says why they have none")
     for name in dead:
         if cluster.voters[name].fence and not fenced:
             continue  # it will be off
@@ -163,8 +169,8 @@ def rejoin(
     if record is None:
         if silent := [name for name, s in seen.items() if s.complaint]:
             why = f"no last stand is known, and {listed(silent)} could not be asked"
-            return Refused(why, "fab status")
-        return Refused("no last stand is under way: nobody has to come back", "fab status")
+            return Refused(why, "standfastctl status")
+        return Refused("no last stand is under way: nobody has to come back", "standfastctl status")
     # After an interrupted rejoin a machine has the wider record, but does not serve with it yet.
     inside = tuple(name for name in _names(cluster, record.voters) if name != host)
     if refused := _out_of_reach(host, inside, seen):
@@ -216,7 +222,7 @@ def _interrupted(cluster: Cluster, inside: Sequence[str], seen: Mapping[str, Sig
     serving = [s.members for s in seen.values() if s.mode]
     late = [n for n in inside if any(cluster.voters[n].zookeeper_id not in of for of in serving)]
     which = next((n for n in late if seen[n].record), inside[-1])
-    return Refused(f"the return of {which} was interrupted", f"fab rejoin {which}")
+    return Refused(f"the return of {which} was interrupted", f"standfastctl rejoin {which}")
 
 
 def _diverged(
@@ -248,13 +254,17 @@ def _diverged(
     more = f": {'; '.join(mine.changes[:NAMED])}" if mine.changes else ""
     why = f"{host} {what}{more}. What was acknowledged on the strength of that would be lost"
     copy = f"copy {KAFKA} of {host}; then " if host in cluster.hosts else ""
-    return Refused(why, f"{copy}fab rejoin {host} --discard")
+    return Refused(why, f"{copy}standfastctl rejoin {host} --discard")
 
 
 def following(cluster: Cluster, members: Sequence[int]) -> str:
     """Return the operator's next step after a rejoin, or after a last stand began."""
     host = next_to_rejoin(cluster, members)
-    return f"when {host} is mended, switch it on, and: fab rejoin {host}" if host else "fab status"
+    return (
+        f"when {host} is mended, switch it on, and: standfastctl rejoin {host}"
+        if host
+        else "standfastctl status"
+    )
 
 
 def next_to_rejoin(cluster: Cluster, members: Sequence[int]) -> str:

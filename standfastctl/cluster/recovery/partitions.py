@@ -113,7 +113,7 @@ def election(
     if others := [host for host in found.replicas if host not in known_to_be]:
         return (
             f"{listed(others)} could not be asked, and may hold more: switch it on first, or where "
-            f"its disk is destroyed as well: fab rescue --gone {','.join(others)}"
+            f"its disk is destroyed as well: standfastctl rescue --gone {','.join(others)}"
         )
     best = max(used, key=lambda host: (used[host].epoch, used[host].end, host in found.alive))
     if best not in found.alive and best not in held:  # Kafka would elect a shorter replica
@@ -134,7 +134,10 @@ def lost(found: Stranded, of: Election) -> str:
         return f"{found.name}: {now}: no more is lost by that"
     gone = f"{found.name}: what was acknowledged from offset {of.end} on is lost for the log"
     if of.known is None:
-        return f"{gone}; nobody that could be asked knows of any. A feed's ledger does: fab audit"
+        return (
+            f"{gone}; nobody that could be asked knows of any. A feed's ledger does: "
+            "standfastctl audit"
+        )
     readers = [name for name, at in found.read.items() if at > of.end]
     stored = f"; the sinks of {listed(readers)} hold what they had read of it" if readers else ""
     count = of.known - of.end

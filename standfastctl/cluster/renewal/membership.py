@@ -22,7 +22,7 @@ from standfastctl.cluster.words import listed
 
 Machines = Mapping[str, MachineSeen]
 KEY = "security.authority"
-RENEW, RECOVER = "fab renew", "fab authority --lost"
+RENEW, RECOVER = "standfastctl renew", "standfastctl authority --lost"
 RENDERED_FOR = re.compile(r'edit the inventory of "([\w-]+)"')  # in the head of rendered files
 APPLICATION = re.compile(rf"CN=([\w-]+)[\w.]*,OU={APPLICATIONS},")
 
@@ -129,7 +129,7 @@ def mismatches(cluster: Cluster, machines: Machines) -> list[Mismatch]:
     try:
         claimed, folder = folders.check_claim(cluster, path), folders.read(path)
     except OSError as error:
-        return [Mismatch(KEY, str(error), "fix that; then fab status")]
+        return [Mismatch(KEY, str(error), "fix that; then standfastctl status")]
     if folder is None:
         what = f"{path} holds no authority, and the machines have certificates of one"
         lost = Mismatch(KEY, f"{what}: restore the folder, if a copy is left", RECOVER)

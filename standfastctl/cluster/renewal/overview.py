@@ -13,7 +13,7 @@ from standfastctl.cluster.renewal.certificates import expires_first, loaded, roo
 from standfastctl.cluster.security.identities import CLUSTER
 
 SOON = timedelta(days=30)
-RENEW = "fab renew"
+RENEW = "standfastctl renew"
 ELSEWHERE = "elsewhere"  # stands for the machine of an application that is not on the hosts
 GOOD, DUE, BAD = 0, 2, 1  # exit codes, the better ones first
 
@@ -73,7 +73,7 @@ def held(
     if (own := loaded(pem)) is None:
         why = "cannot be read" if pem else "is missing"
         return Held(machine, identity, wrong=(f"{why}: {RENEW}",), code=BAD)
-    do = "fab authority" if identity.endswith(" authority") else RENEW
+    do = "standfastctl authority" if identity.endswith(" authority") else RENEW
     found = [_ends(own.not_valid_after_utc, now, do)]
     if stale:
         found.append(
@@ -106,7 +106,7 @@ def authority(machine: str, name: str, pem: str, now: datetime) -> Held:
     identity = f"{name} authority"
     if (own := expires_first(pem)) is None:
         return Held(machine, identity, wrong=(f"cannot be read: restore {name}.crt",), code=BAD)
-    do = "fab authority"
+    do = "standfastctl authority"
     if own != loaded(pem):
         do = f"put the renewed chain into {name}.crt, then {RENEW}; or {do}"
     what, code = _ends(own.not_valid_after_utc, now, do)
@@ -121,7 +121,10 @@ def handed_out(name: str, subject: str, ends: int, now: datetime) -> Held:
     in Unix seconds.
     """
     until = datetime.fromtimestamp(ends, UTC)
-    do = f"install the folder of fab identity {name}, then fab identity {name} --installed"
+    do = (
+        f"install the folder of standfastctl identity {name}, "
+        f"then standfastctl identity {name} --installed"
+    )
     what, code = _ends(until, now, do)
     return Held(ELSEWHERE, name, subject, "", until, {}, (what,) if what else (), code)
 

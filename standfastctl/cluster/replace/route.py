@@ -24,7 +24,9 @@ class Route(Enum):
 
     JOIN = "ZooKeeper has a quorum: they join it, and their replicas are filled"
     NARROW = "the voters with data are a minority: they become the ensemble first"
-    RESTORE = "no voter has ZooKeeper's data: they are installed, and `fab restore` follows"
+    RESTORE = (
+        "no voter has ZooKeeper's data: they are installed, and `standfastctl restore` follows"
+    )
     ANEW = "no broker's disk is left: the cluster begins empty"
 
 
@@ -42,7 +44,7 @@ def command(names: Iterable[str], without: Iterable[str] = (), discard: bool = F
     """Return the command line that replaces these machines."""
     away = ",".join(sorted(without))
     options = f"{f' --without={away}' if away else ''}{' --discard' if discard else ''}"
-    return f"fab replace {','.join(names)}{options}"
+    return f"standfastctl replace {','.join(names)}{options}"
 
 
 def route(
@@ -74,7 +76,7 @@ def route(
         *returned(cluster, seen.registry),
         *health.unread(seen.topics),
     ]:
-        return Wait(f"another machine is ill: {ill[0]}", f"fab status; then {again}")
+        return Wait(f"another machine is ill: {ill[0]}", f"standfastctl status; then {again}")
     return _partitions(cluster, names, seen, discard) or Route.JOIN
 
 
@@ -96,10 +98,10 @@ def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Ref
     unseen = members if holders else list(cluster.nodes)
     if away := [name for name in unseen if name in cluster.without]:
         why = f"ZooKeeper has no quorum, and {listed(away)} may hold the newest data"
-        return Refused(why, f"switch {listed(away)} on; or else fab status")
+        return Refused(why, f"switch {listed(away)} on; or else standfastctl status")
     if 2 * len(holders) > len(members):
         why = f"ZooKeeper has no leader, though {listed(holders)} have its data"
-        return Wait(why, f"fab status; then {again}")
+        return Wait(why, f"standfastctl status; then {again}")
     return Route.NARROW if holders else Route.RESTORE
 
 
@@ -119,14 +121,14 @@ def _partitions(
     ):
         hosts = listed(sorted(cluster.without & cluster.hosts.keys()))
         why = f"no live broker is in sync for {places(off)}, and {hosts} has a replica"
-        return Refused(why, f"switch {hosts} on; if that cannot be done: fab rescue")
+        return Refused(why, f"switch {hosts} on; if that cannot be done: standfastctl rescue")
     if last := health.partitions(seen.topics, lambda _, p: stranded(p)):
         why = (
             f"only destroyed disks were in sync for {places(last)}: what the other replicas had "
             "not fetched is lost. The rescue names the offsets, and asks"
         )
         which = ",".join(f"{topic}/{n}" for topic in last for n in last[topic]) if lost else "all"
-        rescue = f"fab rescue --elect={which} --gone={','.join(empty.values())}"
+        rescue = f"standfastctl rescue --elect={which} --gone={','.join(empty.values())}"
         return Loss(why, f"{rescue}; then {again}")
     if lost and not discard:
         why = f"every replica of {places(lost)} was destroyed: all records there are lost"
@@ -138,7 +140,7 @@ def _partitions(
         lambda _, p: bool(alive & set(p.isr)) and (p.leader < 0 or bool(p.behind - excused)),
     ):
         why = f"{places(late)} has no leader yet, or a replica elsewhere is not in sync"
-        return Wait(why, f"fab status --watch; then {again}")
+        return Wait(why, f"standfastctl status --watch; then {again}")
     return None
 
 

@@ -28,12 +28,14 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     whole = step.service in WHOLE
     found = asked(seen, step.host) or ([] if whole else told(seen.machines[step.host], step))
     if stand := last_stand(seen):
-        where = "fab status: the other hosts come first"
+        where = "standfastctl status: the other hosts come first"
         shown = f"{survivor(cluster, stand)} takes, or took, writes alone"
         found.append(Finding("cluster", "no last stand", shown, where))
     if of := narrowed(seen.machines.values()):
         shown = f"ZooKeeper's ensemble is narrowed to {listed(inside(cluster, of))}"
-        found.append(Finding("ensemble", "all of its voters", shown, "fab rejoin, one by one"))
+        found.append(
+            Finding("ensemble", "all of its voters", shown, "standfastctl rejoin, one by one")
+        )
     if step.service in AIDES:
         return found
     found += disks(cluster, seen, [step.host] if step.down else cluster.present)

@@ -19,4 +19,4 @@ def notes(cluster: Cluster) -> list[Cause]:
     if not cluster.security or not (cluster.security.authority / LOST).exists():
         return []
     what = "the lost authority is still trusted; first give each application its new folder"
-    return [Cause(what, "fab authority --retire", "full")]
+    return [Cause(what, "standfastctl authority --retire", "full")]

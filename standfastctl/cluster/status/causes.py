@@ -54,7 +54,7 @@ def certificates(seen: Snapshot) -> list[Cause]:
     if not there:
         return []
     what = f"certificates have ended on {listed(sorted(there))}, and nobody can connect there"
-    return [Cause(what, "fab renew")]
+    return [Cause(what, "standfastctl renew")]
 
 
 def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -87,7 +87,7 @@ def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     mends = [cause.do for cause in explain.together("zookeeper", here, explain.voter)]
     first, _ = way_back(cluster, seen, explain)
     mends += [cause.do for cause in first]
-    do = mends[0] if mends else f"fab status --watch; or else {health.EVERY_VOTER}"
+    do = mends[0] if mends else f"standfastctl status --watch; or else {health.EVERY_VOTER}"
     # A new producer gets its producer id from ZooKeeper.
     return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
 
@@ -118,7 +118,11 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
     )
     if leaderless:
         what = f"no leader yet for {places(leaderless)}"
-        found.append(Cause(what, "fab status again, in some seconds; if it stays: fab rescue"))
+        found.append(
+            Cause(
+                what, "standfastctl status again, in some seconds; if it stays: standfastctl rescue"
+            )
+        )
     late: dict[str, list[str]] = {}
     for name, host in cluster.hosts.items():
         there = health.behind(seen.topics, host.broker_id) if host.broker_id in writes.live else {}
@@ -130,7 +134,7 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
     for which, hosts in late.items():
         what = f"running, but not in sync with {which}: kafka on {listed(hosts)}"
         where = f"journalctl -u kafka.service on {listed(hosts)}"
-        found.append(Cause(what, f"fab status --watch: it catches up; or else {where}"))
+        found.append(Cause(what, f"standfastctl status --watch: it catches up; or else {where}"))
     if writes.never:
         what = f"fewer replicas than a write needs: {places(writes.never)}"
         found.append(Cause(what, _copies(writes.never)))
@@ -177,7 +181,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     ]
     if apart:
         what = f"ZooKeeper on {listed(apart)} counts other voters than the inventory's"
-        found.append(Cause(what, "fab move-voter"))
+        found.append(Cause(what, "standfastctl move-voter"))
     return found
 
 
@@ -188,21 +192,21 @@ def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
         return found
     lost = [n for n in cluster.all_topics if n not in seen.topics.topics]
     if lost:
-        found.append(Cause(f"there is no topic {listed(lost)}", "make deploy", "down"))
+        found.append(Cause(f"there is no topic {listed(lost)}", "standfastctl deploy", "down"))
     stand = last_stand(seen)
     if writes.lowered and stand:
         names = listed(writes.lowered)
         what = f"{survivor(cluster, stand)}'s guardian lowered min ISR to 1 on {names}"
         back = "by itself when every partition has its copies in sync"
-        found.append(Cause(what, f"fab status --watch: the guardian puts it back, {back}"))
+        found.append(Cause(what, f"standfastctl status --watch: the guardian puts it back, {back}"))
     elif writes.lowered:
         what = f"min ISR is lowered on {listed(writes.lowered)}"
         inner = [name for name in writes.lowered if name.startswith("__")]
-        do = "make deploy"
+        do = "standfastctl deploy"
         if inner:
             set_to = f"--add-config min.insync.replicas=2 --topic {inner[0]}"
             tool = f'kafka-configs.sh --bootstrap-server "$KAFKA" --alter {set_to}'
-            do = f"on a host: {tool}; then make deploy"
+            do = f"on a host: {tool}; then standfastctl deploy"
         if writes.alone:
             do = f"wait for a second broker; {do}"
         found.append(Cause(what, do))
@@ -216,10 +220,10 @@ def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) 
         for name in cluster.nodes
         if (why := seen.silence(name)) and name not in explain.away
     ]
-    again = f"fab status again; {health.EVERY_BROKER}"
+    again = f"standfastctl status again; {health.EVERY_BROKER}"
     if explain.led and seen.registry.complaint:
         what = f"what ZooKeeper holds could not be read: {seen.registry.complaint}"
-        found.append(Cause(what, "fab status again; journalctl -u zookeeper.service"))
+        found.append(Cause(what, "standfastctl status again; journalctl -u zookeeper.service"))
     if not any(not broker.complaint for broker in seen.brokers.values()):
         return found  # nobody to ask: the brokers' own causes say so
     if not writes.known:

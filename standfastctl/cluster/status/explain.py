@@ -147,14 +147,18 @@ class Explain:
         if not shown:
             return Down("is in a state that systemd did not tell", "ssh {hosts}")
         if shown.get("LoadState") != "loaded":
-            return Down("is not installed", "make deploy")
+            return Down("is not installed", "standfastctl deploy")
         if state == "deactivating":
-            return Down("is being stopped", f"fab status --watch; or else {journal}")
+            return Down("is being stopped", f"standfastctl status --watch; or else {journal}")
         if step is not None and step.down and step.kind == "restart":
-            return Down(f"does not run ({state}), and what is staged may cure it", "fab roll")
+            return Down(
+                f"does not run ({state}), and what is staged may cure it", "standfastctl roll"
+            )
         uptime = process(machine, unit).uptime
         if uptime is not None and uptime < STARTING:
-            return Down(f"{why} yet, its process is new", f"fab status --watch; or else {journal}")
+            return Down(
+                f"{why} yet, its process is new", f"standfastctl status --watch; or else {journal}"
+            )
         if state == "active":
             return Down(f"{why}, though its process runs", journal)
         if state == "inactive":

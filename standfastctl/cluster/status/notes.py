@@ -59,7 +59,9 @@ def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     if not seen.by or not serves(seen):
         return []
     what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
-    return [Cause(what, f"for fab roll and fab audit {open_ports(cluster)}", "full")]
+    return [
+        Cause(what, f"for standfastctl roll and standfastctl audit {open_ports(cluster)}", "full")
+    ]
 
 
 def securing(seen: Snapshot) -> list[Cause]:
@@ -70,12 +72,15 @@ def securing(seen: Snapshot) -> list[Cause]:
     stage = moves[0].stage
     what = f"the cluster is at {stages.named(stage)}: strangers may still be let in"
     option = " --back" if moves[0].back else " --close" if stage >= Stage.APPLICATIONS else ""
-    return [Cause(what, f"fab secure{option}", "full")]
+    return [Cause(what, f"standfastctl secure{option}", "full")]
 
 
 def removed(explain: Explain) -> list[Cause]:
     """Note the hosts that the inventory names, though they were removed or not yet added."""
-    do = "take it out of the inventory, then make deploy and fab roll; or fab add {}"
+    do = (
+        "take it out of the inventory, then standfastctl deploy and standfastctl roll; "
+        "or standfastctl add {}"
+    )
     what = "{} is no part of the cluster: it was removed, or not added yet"
     return [Cause(what.format(name), do.format(name), "full") for name in explain.removed]
 
@@ -123,7 +128,11 @@ def limits(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     if not (topics := forgotten(seen.topics)):
         return []
     what = f"how fast copies are filled is still limited: {listed(topics)}"
-    return [Cause(what, f"fab add {next(iter(cluster.hosts))}: it takes the limits away", "full")]
+    return [
+        Cause(
+            what, f"standfastctl add {next(iter(cluster.hosts))}: it takes the limits away", "full"
+        )
+    ]
 
 
 def put_aside(seen: Snapshot) -> list[Cause]:
@@ -136,14 +145,19 @@ def put_aside(seen: Snapshot) -> list[Cause]:
         for name, paths in there.items()
         for path, size in paths.items()
     )
-    return [Cause(f"put aside: {of}", "look at it where you want to; then fab prune", "full")]
+    return [
+        Cause(f"put aside: {of}", "look at it where you want to; then standfastctl prune", "full")
+    ]
 
 
 def upgraded(seen: Snapshot) -> list[Cause]:
     """Note an upgrade of Kafka that has not finished."""
     if not (what := upgrade.stands(seen.machines.values())):
         return []
-    do = f"when all is well, leave {PROTOCOL} out of the inventory; make deploy, fab roll"
+    do = (
+        f"when all is well, leave {PROTOCOL} out of the inventory; standfastctl deploy, "
+        "standfastctl roll"
+    )
     return [Cause(what, do, "full")]
 
 
@@ -152,7 +166,7 @@ def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
     found = []
     if missing:  # first: a roll would refuse
         what = f"the inventory asks for other files than are staged: {by_service(missing)}"
-        found.append(Cause(what, "fab plan; then make deploy", "full"))
+        found.append(Cause(what, "standfastctl plan; then standfastctl deploy", "full"))
     stale = {key: step for key, step in steps.items() if step.kind != "confirm"}
     if stale:
         why = next((step.why[0] for step in stale.values() if step.why), "")
@@ -160,10 +174,10 @@ def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
         roll = last_roll(seen.machines.values())
         if roll and not roll.over:
             what += f"; a roll is under way, or was interrupted ({roll.by})"
-        found.append(Cause(what, "fab roll", "full"))
+        found.append(Cause(what, "standfastctl roll", "full"))
     elif steps:
         what = f"live, and not yet seen healthy by a roll: {by_service(steps)}"
-        found.append(Cause(what, "fab roll", "full"))
+        found.append(Cause(what, "standfastctl roll", "full"))
     return found
 
 

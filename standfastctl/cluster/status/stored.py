@@ -62,7 +62,10 @@ def _kept(name: str, unit: str, said: Mapping[str, str], behind: Lag) -> list[Ca
 def _late(name: str, unit: str, group: GroupSeen, behind: Lag) -> Cause:
     if group.held:
         what = f"an open transaction keeps {places(group.held)} from {name}{_waits(behind)}"
-        do = f"fab audit --collector {name} says since which offset; end its producer, or abort it"
+        do = (
+            f"standfastctl audit --collector {name} says since which offset; "
+            "end its producer, or abort it"
+        )
         return Cause(what, do)
     what = f"the consumer {name} is late{_waits(behind)}"
     return Cause(what, f"journalctl -u {unit} on every host")
@@ -73,7 +76,13 @@ def _dead_letters(name: str, behind: Lag) -> list[Cause]:
         return []
     records = f"{behind.dead_letters:,} record{'s' if behind.dead_letters > 1 else ''}"
     what = f"{name} put {records} aside as dead letters since it was started"
-    return [Cause(what, f"fab audit --collector {name}; then fab refill --dead-letters", FULL)]
+    return [
+        Cause(
+            what,
+            f"standfastctl audit --collector {name}; then standfastctl refill --dead-letters",
+            FULL,
+        )
+    ]
 
 
 def _waits(behind: Lag) -> str:

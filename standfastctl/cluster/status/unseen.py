@@ -7,7 +7,10 @@ from standfastctl.cluster.status.explain import Cause
 from standfastctl.cluster.words import listed
 
 UNSEEN = "not seen within"  # how standfast.servers.ask begins such a complaint
-LONGER = "fab status --wait 300; if that changes nothing, check this control node's link and load"
+LONGER = (
+    "standfastctl status --wait 300; if that changes nothing, "
+    "check this control node's link and load"
+)
 
 
 def unseen(seen: Snapshot) -> list[Cause]:

@@ -75,14 +75,16 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     deployed = seen.machines.keys() - set(explain.bare)
     if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):
         what = f"nothing of Standfast is on {listed(explain.bare)}"
-        return Verdict("down", "nothing was deployed here", (Cause(what, "make deploy", "down"),))
+        return Verdict(
+            "down", "nothing was deployed here", (Cause(what, "standfastctl deploy", "down"),)
+        )
     if undecided(seen, explain.gone):
         return Verdict("degraded", "not everything answered in time", (*unseen(seen),), True)
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
     locked_out = certificates(seen) or authority.causes(cluster, seen)
     if running and not serves(seen) and not seen.by and not locked_out:
         what = f"{unreached(cluster)}, though Kafka runs on {listed(running)}"
-        do = f"{open_ports(cluster)}, or make deploy: then a machine is asked over SSH"
+        do = f"{open_ports(cluster)}, or standfastctl deploy: then a machine is asked over SSH"
         word = "whether anything can be written, nobody could say"
         return Verdict("degraded", word, (Cause(what, do),), True)
     lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)

@@ -50,7 +50,7 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     writes = any(losses.has_log(seen, name) for name in cluster.hosts)
     if minority and writes and not (explain.led or narrowed(seen.machines.values())):
         off = f"switch {listed(explain.new)} off, and " if explain.new else ""
-        do += f"; where that cannot be done soon: {off}fab last-stand {holders[0]}"
+        do += f"; where that cannot be done soon: {off}standfastctl last-stand {holders[0]}"
     return [Cause(f"{what}: off, cut off or hung", do)]
 
 
@@ -60,7 +60,7 @@ def _bare(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         return []
     votes = any(losses.is_new_voter(cluster, seen, name) for name in explain.bare)
     what = f"nothing of Standfast is on {listed(explain.bare)}"
-    return [Cause(what, "fab move-voter" if votes else "make deploy")]
+    return [Cause(what, "standfastctl move-voter" if votes else "standfastctl deploy")]
 
 
 def _new(seen: Snapshot, explain: Explain, how: Route | Refused) -> Cause:
@@ -81,11 +81,17 @@ def _no_data(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         return []
     if holders:
         what = f"only {listed(holders)} still {'has' if len(holders) == 1 else 'have'}"
-        return [Cause(f"{what} ZooKeeper's data", f"fab last-stand {holders[0]}")]
+        return [Cause(f"{what} ZooKeeper's data", f"standfastctl last-stand {holders[0]}")]
     if not any(losses.has_log(seen, name) for name in cluster.hosts):
-        return [Cause("no voter and no broker has any data", "make deploy")]
+        return [Cause("no voter and no broker has any data", "standfastctl deploy")]
     what = "no voter has ZooKeeper's data; the brokers' logs are there"
-    return [Cause(what, "fab restore FILE, with the newest backup; without one: fab restore none")]
+    return [
+        Cause(
+            what,
+            "standfastctl restore FILE, with the newest backup; without one: "
+            "standfastctl restore none",
+        )
+    ]
 
 
 def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -96,10 +102,12 @@ def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]
     what = f"ZooKeeper's ensemble is narrowed to {listed(members)} since a last stand"
     outside = [name for name in cluster.voters if name not in members]
     if not outside:  # the last rejoin was interrupted before it removed the records
-        return [Cause(f"{what}: its end was interrupted", f"fab rejoin {members[-1]}")]
+        return [Cause(f"{what}: its end was interrupted", f"standfastctl rejoin {members[-1]}")]
     what += f"; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
     name = min(outside, key=lambda n: (n in explain.new, n in explain.gone, n not in cluster.hosts))
-    do = command(explain.new, explain.gone) if name in explain.new else f"fab rejoin {name}"
+    do = (
+        command(explain.new, explain.gone) if name in explain.new else f"standfastctl rejoin {name}"
+    )
     if name in explain.gone:
         do = f"one at a time: switch {name} on, or mend its network; {do}; {DESTROYED}"
     return [Cause(what, do)]

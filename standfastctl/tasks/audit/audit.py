@@ -189,7 +189,9 @@ def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
     answers = printed(cluster, name, line, seconds)
     for host, answer in answers.items():
         if isinstance(answer, dict) and any("new" not in row for row in answer["partitions"]):
-            answers[host] = OSError(f"{host}: its audit is of an earlier version: make deploy")
+            answers[host] = OSError(
+                f"{host}: its audit is of an earlier version: standfastctl deploy"
+            )
     told, unasked = tasks.split(answers)
     return together(told.values(), unasked)
 

@@ -54,12 +54,14 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
             if topic or since or until:
-                console.print("next: fab audit; the alarm ends with an audit of the whole log")
+                console.print(
+                    "next: standfastctl audit; the alarm ends with an audit of the whole log"
+                )
         return code
     except OSError as error:
-        connect.die(f"refill: {error}\nnext: fab refill goes on from here")
+        connect.die(f"refill: {error}\nnext: standfastctl refill goes on from here")
     except KeyboardInterrupt:
-        connect.die("refill: interrupted; fab refill goes on from here", code=130)
+        connect.die("refill: interrupted; standfastctl refill goes on from here", code=130)
 
 
 def filled(audit: Audit) -> Audit:

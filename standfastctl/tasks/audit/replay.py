@@ -70,7 +70,9 @@ def main(
     except StandfastError as error:
         connect.die(f"refill: {error}{left}", error.exit_code)
     except OSError as error:
-        connect.die(f"refill: {error}{left}\nnext: fab status; then the same command again")
+        connect.die(
+            f"refill: {error}{left}\nnext: standfastctl status; then the same command again"
+        )
     except KeyboardInterrupt:
         connect.die(f"refill: interrupted{left}", code=130)
 
@@ -100,7 +102,7 @@ def target_of(cluster: Cluster, asked: Asked, into: str, yes: bool) -> Into:
     if name != into:
         found = _topics(cluster, {asked.topic, name})
         _known(found, asked.topic, "--topic")
-        _known(found, name, "--into", "; make deploy creates those of the inventory")
+        _known(found, name, "--into", "; standfastctl deploy creates those of the inventory")
         question = f"write records of {asked.topic} into {name}?"
         if not tasks.may(cluster, yes, "refill", question):
             connect.die("refill: nothing was changed")

@@ -85,7 +85,7 @@ def sentences(cluster: Cluster, part: Partition) -> list[str]:
         found.append(f"{place}: missing: {span}, stored in the log {stored}")
     more = len(part.missing.pairs()) - NAMED
     if more > 0:
-        found.append(f"{place}: missing: {more} more ranges: fab audit --json")
+        found.append(f"{place}: missing: {more} more ranges: standfastctl audit --json")
     if part.changed:
         text = part.changed.text(NAMED)
         found.append(f"{place}: another content than in the log: offsets {text}")
@@ -137,17 +137,19 @@ def verdict(found: Found) -> str:
     if found.code == 0:
         return f"whole: {held}{later}"
     if found.code == 3:
-        remedy = "mend their cause, then fab refill --dead-letters"
+        remedy = "mend their cause, then standfastctl refill --dead-letters"
         return f"whole but for {many(dead, 'dead letter')}: {held}{later}; next: {remedy}"
     if missing := found.count("missing"):
-        return f"{many(missing, 'record')} missing{later}; next: fab refill"
+        return f"{many(missing, 'record')} missing{later}; next: standfastctl refill"
     if found.unlogged:
         lost = many(len(found.unlogged), "acknowledged record")
         return f"{lost} not in the log: keep every disk and the ledger"
     if gone := found.count("gone"):
         return f"{many(gone, 'record')} lost: older than the log, and in no sink{later}"
     if cut := found.count("cut"):
-        remedy = "mend their cause, and fab refill --dead-letters before the log deletes them"
+        remedy = (
+            "mend their cause, and standfastctl refill --dead-letters before the log deletes them"
+        )
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
         return f"{many(wrong, 'record')} of the sinks not as in the log{later}"
@@ -155,10 +157,10 @@ def verdict(found: Found) -> str:
     if any(part.complaint for part in parts):
         return "not everything could be read: see above"
     if any(part.open for part in parts):
-        remedy = "end the transaction, or wait until Kafka does; then fab audit"
+        remedy = "end the transaction, or wait until Kafka does; then standfastctl audit"
         return f"not known behind an open transaction; next: {remedy}"
     if waiting:
-        return f"nothing to judge yet{later}; next: fab status"
+        return f"nothing to judge yet{later}; next: standfastctl status"
     return "nothing to judge: the log has no record of that time, or none at all"
 
 

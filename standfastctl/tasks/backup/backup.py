@@ -84,7 +84,9 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
     """Return a backup, and by machine why its sets could not be read. Raises OSError."""
     nodes = tree.read(ensemble.serving(cluster))
     if CLUSTER not in nodes:
-        raise OSError("ZooKeeper knows no cluster: no broker ever started; next: fab status")
+        raise OSError(
+            "ZooKeeper knows no cluster: no broker ever started; next: standfastctl status"
+        )
     about = {"name": cluster.name, "at": time.time(), "by": me()}
     links, silent = tasks.split(tasks.run_on(cluster, cluster.nodes, sh(LINKS)))
     sets = {

@@ -72,7 +72,7 @@ def main(file: str, yes: bool) -> int:
     if brokers := sorted(cluster.without & cluster.hosts.keys()):
         why = "a broker's disk may have what no other has; only a witness can be left out"
         connect.die(f"restore: without {listed(brokers)}: {why}", code=2)
-    again = shlex.join(["fab", "restore", file])
+    again = shlex.join(["standfastctl", "restore", file])
     with ending("restore", again), Lock(cluster, cluster.present, "a restore"):
         return _restore(cluster, console, before, yes, again)
 
@@ -214,7 +214,7 @@ def _start(cluster: Cluster, console: Console) -> int:
     if cluster.tls:
         console.print("ACLs, quotas and passwords are the inventory's; a deploy checks the rest")
         deploy(cluster)
-    console.print("next: fab status, and fab audit")
+    console.print("next: standfastctl status, and standfastctl audit")
     return 0
 
 

@@ -16,7 +16,7 @@ from standfastctl.cluster.words import listed
 from standfastctl.connect import allow
 from standfastctl.tasks.recovery import ensemble
 
-START = "fab status; make deploy starts what is stopped"
+START = "standfastctl status; standfastctl deploy starts what is stopped"
 # An ensemble that started and was never written to has only the empty snapshot.0.
 HOLDS = sh(
     f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
@@ -71,7 +71,10 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
         return Refused(f"what it holds is not known: {'; '.join(silent)}", f"switch it on; {gone}")
     if holding := [name for name, of in found.items() if of]:
         hosts = [name for name in holding if name in cluster.hosts]
-        then = f"fab status; where no quorum comes back: fab last-stand {(hosts or ['HOST'])[0]}"
+        then = (
+            "standfastctl status; where no quorum comes back: "
+            f"standfastctl last-stand {(hosts or ['HOST'])[0]}"
+        )
         why = f"ZooKeeper's data are still there on {listed(holding)}, newer than any backup"
         return Refused(why, then)
     return None
@@ -84,20 +87,25 @@ def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
     answers = tasks.all_of(tasks.run_on(cluster, cluster.present, HAS))
     has = {name: of.split() for name, of in answers.items()}
     if bare := [name for name, words in has.items() if "bare" in words]:
-        then = f"fab replace {','.join(bare)}; then fab restore again"
+        then = f"standfastctl replace {','.join(bare)}; then standfastctl restore again"
         return Refused(f"nothing of Standfast is on {listed(bare)}", then)
     ids = {
         name: of[0].partition("=")[2] for name, of in has.items() if of and name in cluster.hosts
     }
     if not ids:
-        then = "fab status; where the brokers' disks are not mounted, mount them"
+        then = "standfastctl status; where the brokers' disks are not mounted, mount them"
         return Refused("no broker's data name a cluster", then)
     if len(set(ids.values())) != 1:
         said = ", ".join(f"{name}: {of}" for name, of in ids.items())
-        then = f"on the host with foreign data, stop Kafka and move {DATA} away; then fab restore"
+        then = (
+            f"on the host with foreign data, stop Kafka and move {DATA} away; "
+            "then standfastctl restore"
+        )
         return Refused(f"the brokers' data are not of one cluster ({said})", then)
     number = next(iter(ids.values()))
     if before and before[CLUSTER]["id"] != number:
         why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
-        return Refused(why, "fab restore with a backup of this cluster, or fab restore none")
+        return Refused(
+            why, "standfastctl restore with a backup of this cluster, or standfastctl restore none"
+        )
     return number

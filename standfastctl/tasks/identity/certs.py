@@ -52,9 +52,9 @@ def begun(task: str, doing: str, may_be_lost: bool = False) -> Cluster:
     if not cluster.security:
         connect.die(f"{task}: {cluster.name} has no `security`: there are no certificates", code=2)
     if not cluster.tls:
-        connect.die(f"{task}: the servers do not all speak TLS yet; next: fab secure")
+        connect.die(f"{task}: the servers do not all speak TLS yet; next: standfastctl secure")
     if not may_be_lost and not folders.exists(cluster.security.authority):
-        connect.die(f"{task}: there is no authority; next: fab status")
+        connect.die(f"{task}: there is no authority; next: standfastctl status")
     return cluster
 
 

@@ -42,7 +42,7 @@ def main(name: str, installed: bool = False) -> int:
         connect.die(f"identity {name}: {error}")
     print(folder)
     then = f"copy it to the application's machine, for that alone to read, and set {IDENTITY} to it"
-    print(f"standfast: {then}; then: fab identity {name} --installed", file=sys.stderr)
+    print(f"standfast: {then}; then: standfastctl identity {name} --installed", file=sys.stderr)
     if not seen.machines:
         print("standfast: no machine answered: the authority was not checked", file=sys.stderr)
     return 0

@@ -51,7 +51,7 @@ def introduce(cluster: Cluster) -> Cluster:
             raise OSError(f"{name} serves, and could not be asked over SSH: {why}")
     held = membership.holders(seen.machines)
     if not held:
-        connect.die("authority: refused: no machine shows a certificate; next: fab status")
+        connect.die("authority: refused: no machine shows a certificate; next: standfastctl status")
     for other in membership.renamed(cluster, seen.machines):
         connect.die(f"authority: refused: {other}")
     cluster = replace(cluster, without=frozenset(cluster.managed.keys() - held.keys()))
@@ -90,7 +90,7 @@ def restart_consumers(cluster: Cluster) -> None:
         units = [u for u, of in needs.replaced.items() if any(f.endswith(f"/{OWN}") for f in of)]
         command = f"timeout {RESTART} systemctl try-restart {shlex.join(units)}"
         if units and connect.ended(cluster, name, command, RESTART + 15).exited:
-            print(f"{name}: a consumer is not back yet after its restart: fab status")
+            print(f"{name}: a consumer is not back yet after its restart: standfastctl status")
 
 
 def _prepare(cluster: Cluster, seen: Snapshot) -> None:
@@ -104,7 +104,7 @@ def _prepare(cluster: Cluster, seen: Snapshot) -> None:
         if folder.change == LOST:
             return
         connect.die(
-            f"authority: refused: {path} is this cluster's authority, which fab authority "
+            f"authority: refused: {path} is this cluster's authority, which standfastctl authority "
             "replaces. If its keys are lost, move it away first"
         )
     if folder and not claimed and folder.made_for not in ("", cluster.name):

@@ -71,7 +71,9 @@ def _renew(
     signs, began = authority.load(cluster), datetime.now(UTC)
     seen = look.held_by(cluster, membership.RENEW)
     if (signs.folder / LOST).exists():
-        connect.die("renew: refused: a lost authority is in use; next: fab authority --retire")
+        connect.die(
+            "renew: refused: a lost authority is in use; next: standfastctl authority --retire"
+        )
     handshake.trial(cluster, signs.files, signs.folder)
     look.enroll(cluster, seen.machines)  # notes what was handed out, before it is replaced
     before, _ = look.everything(cluster, processes=False)
@@ -97,13 +99,13 @@ def _renew(
     stopped = 0
     lacking = failed.keys() & cluster.nodes.keys()
     if not (waiting or lacking or any(old.ended(began) for old in before)):
-        stopped = restart_consumers(cluster, held, "fab renew")
+        stopped = restart_consumers(cluster, held, "standfastctl renew")
     found, unasked = look.everything(cluster)
     show(found, {**unasked, **{name: str(why) for name, why in failed.items()}})
     for one in here:
         if one.authority == APPLICATIONS:
             print(f"- {one.name}: copy {signs.folder / one.name} to its machine, and restart it")
-            print(f"  then: fab identity {one.name} --installed")
+            print(f"  then: standfastctl identity {one.name} --installed")
     return 1 if waiting or failed or unasked or stopped else 0
 
 

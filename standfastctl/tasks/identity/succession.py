@@ -55,7 +55,7 @@ def main(retire: bool, yes: bool, lost: bool = False) -> int:
         lost or (retire and not (cluster.security.authority / NEXT).exists())
     ):
         connect.die("authority: every machine has to take part; --without is for --lost", code=2)
-    again = f"fab authority{' --retire' if retire else ' --lost' if lost else ''}"
+    again = f"standfastctl authority{' --retire' if retire else ' --lost' if lost else ''}"
     if not tasks.may(cluster, yes, "authority", END if retire else LOSS if lost else BEGIN):
         return 1
     with (
@@ -76,19 +76,24 @@ def _recover(cluster: Cluster) -> int:
             signs.kept(application(cluster, name))
     (signs.folder / LOST / HANDED_OUT).touch(0o600)
     for name in sorted(cluster.without):
-        print(f"{name} was left out: if it comes back, fab status names the step")
+        print(f"{name} was left out: if it comes back, standfastctl status names the step")
     print(f"keep a copy of {signs.folder}")
     print(
         "applications work on, but refuse a broker that is replaced or renewed until you do this:"
     )
     _hand_out(cluster, f"add {signs.folder / f'{CLUSTER}.crt'} to what it trusts")
-    print("next: fab status; when every application has its new folder, fab authority --retire")
+    print(
+        "next: standfastctl status; when every application has its new folder, "
+        "standfastctl authority --retire"
+    )
     return 0
 
 
 def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:
     if (authority.load(cluster).folder / LOST).exists():
-        connect.die("authority: refused: a lost authority is in use; next: fab authority --retire")
+        connect.die(
+            "authority: refused: a lost authority is in use; next: standfastctl authority --retire"
+        )
     folder = authority.successors(cluster)
     for mark, then in (
         ("believed", "every server believes the new authorities beside the old"),
@@ -101,7 +106,7 @@ def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:
         return code
     _hand_out(cluster, f"add {folder / f'{CLUSTER}.crt'} to what it believes")
     (folder / "handed-out").touch(0o600)
-    print("next: fab authority --retire")
+    print("next: standfastctl authority --retire")
     return 0
 
 
@@ -119,7 +124,9 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
         return 0
     if (folder / NEXT).exists():
         if not (folder / NEXT / "handed-out").exists():
-            connect.die("authority: refused: the first step has not ended; next: fab authority")
+            connect.die(
+                "authority: refused: the first step has not ended; next: standfastctl authority"
+            )
         (folder / NEXT / f"{CLUSTER}.signs").touch(0o600)
         _settle(cluster)
         print("every server shows a certificate of the new authority")
@@ -134,7 +141,7 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
         print("applications elsewhere work on, and believe the old ones too until you do this:")
         _hand_out(cluster, f"let it believe {folder / f'{CLUSTER}.crt'} alone")
     else:
-        print("no change of authorities is under way: fab authority begins one")
+        print("no change of authorities is under way: standfastctl authority begins one")
     return renew.restart_consumers(cluster, held, again)
 
 

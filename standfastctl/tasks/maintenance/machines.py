@@ -88,7 +88,7 @@ class Machines(Roll):
         lock: Lock,
     ) -> None:
         super().__init__(cluster, sets, lambda step: host in (ALL, step.host), wait, lock)
-        self.again = f"fab {self.task} {host}"
+        self.again = f"standfastctl {self.task} {host}"
         self.names = list(cluster.present) if host == ALL else [host]
         self.stepper = Taker(cluster, sets, wait, self.journal, self.view)
         self.needs: dict[str, Needs] = {}

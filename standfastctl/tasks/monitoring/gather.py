@@ -61,7 +61,7 @@ def _ask(cluster: Cluster, name: str, since: float) -> Sight:
         command = sh(f"{STANDFAST} page {PAGE} --since {since}")
     done = connect.ended(cluster, name, command)
     if done.exited in UNKNOWN:
-        raise OSError(f"{name}: it has no Standfast, or an earlier one: make deploy")
+        raise OSError(f"{name}: it has no Standfast, or an earlier one: standfastctl deploy")
     if done.exited:
         raise OSError(f"{name}: {done.stderr.strip().rpartition(chr(10))[2]}")
     first, _, metrics = done.stdout.partition("\n")

@@ -46,7 +46,7 @@ def serve() -> int:
     try:  # bind before entering a lab's network, which the browser cannot reach
         server = Server(address, gather.config(cluster), partial(gather.sight, cluster))
     except Failure as error:
-        connect.die(f"page: {error}; does another `fab page --serve` run?")
+        connect.die(f"page: {error}; does another `standfastctl page --serve` run?")
     connect.begin("page of")
     print(f"http://{address}/  (Ctrl-C ends it)", flush=True)
     server.serve_forever()

@@ -16,10 +16,11 @@ def main(only_rules: bool) -> int:
         return 0
     folder = f"standfast-{cluster.name}"
     print("# Merge this into prometheus.yml. Beside that file:")
-    print(f"#   fab scrape-config --rules > {folder}.rules.yml")
+    print(f"#   standfastctl scrape-config --rules > {folder}.rules.yml")
     if cluster.tls:
         print(
-            f'#   cp -rT "$(fab identity {MONITORING})" {folder}    (for Prometheus alone to read)'
+            f'#   cp -rT "$(standfastctl identity {MONITORING})" {folder}    (for Prometheus '
+            "alone to read)"
         )
     if cluster.firewall:
         there = ", ".join(cluster.firewall.monitoring) or "nobody yet"

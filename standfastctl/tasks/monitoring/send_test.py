@@ -26,7 +26,11 @@ def main() -> int:
     """Print a line for each machine. Return 0 if every alarm was delivered, else 1."""
     cluster = connect.begin("test alarm from")
     if not (cluster.alert.command or cluster.alert.webhook):
-        connect.die("test-alarm: the inventory has no `alert:`; add one, make deploy, fab roll", 2)
+        connect.die(
+            "test-alarm: the inventory has no `alert:`; add one, standfastctl deploy, "
+            "standfastctl roll",
+            2,
+        )
     cause = f"test-{time.time():.0f}"  # a new cause each time: a repeat is held back for an hour
     names = [name for name in cluster.managed if name not in cluster.without]
     answers = connect.each(names, lambda name: send(cluster, name, cause))
@@ -41,8 +45,13 @@ def send(cluster: Cluster, name: str, cause: str) -> None:
     wanted = template.render(cluster=cluster, machine=cluster.machines[name], layout=layout)
     live = connect.ended(cluster, name, f"sha256sum {layout.SETS}/alert/current/alert.toml")
     if not live.stdout.startswith(sha256(wanted)):
-        raise OSError(f"{name}: does not run the inventory's `alert:` yet: make deploy, fab roll")
-    connect.run(cluster, name, _log(f"alarm {cause}: a test by fab test-alarm; nothing is wrong"))
+        raise OSError(
+            f"{name}: does not run the inventory's `alert:` yet: standfastctl deploy, "
+            "standfastctl roll"
+        )
+    connect.run(
+        cluster, name, _log(f"alarm {cause}: a test by standfastctl test-alarm; nothing is wrong")
+    )
     outcome = re.compile(rf"alert: {cause} (?:was handed on|could not be handed on: (.*); tried)")
     try:
         for _ in turns(SECONDS, every=0.5):

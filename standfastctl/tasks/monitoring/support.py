@@ -38,7 +38,7 @@ RENDERED = (
     r"|(probe|guardian|collector|topics)\.toml)'"
 )
 ABOUT = f"""
-Begin with page.html, or with timeline.txt. status.json is what `fab status --json` printed.
+Begin with page.html, or with timeline.txt. status.json is from `standfastctl status --json`.
 Each machine's folder has the last {LINES:,} lines of its services (journal.log), the kernel's
 warnings, its settings (files.txt), the notes of rolls, guardian and alarms, and its metrics.
 {redact.GONE} stands where a secret was.

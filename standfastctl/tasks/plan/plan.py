@@ -91,17 +91,17 @@ def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
 def following(found: Plan) -> str:
     """Return the command to type next, or "" if there is nothing to do."""
     if any(refusal.what in STANDS for refusal in found.refused):
-        return "fab status: it says who comes back next, and how"
-    deploy = allow.command(found.allow) if found.allow else "make deploy"
+        return "standfastctl status: it says who comes back next, and how"
+    deploy = allow.command(found.allow) if found.allow else "standfastctl deploy"
     if found.refused and all(refusal.allow for refusal in found.refused):
         return f"put back what is refused; or, if you mean it: {deploy}"
     if found.refused:
-        return "put back what is refused, then fab plan"
+        return "put back what is refused, then standfastctl plan"
     if found.unasked:
-        return "mend what could not be asked, then fab plan"
+        return "mend what could not be asked, then standfastctl plan"
     if found.deploys:
-        return f"{deploy}, then fab roll" if found.steps else deploy
-    return "fab roll" if found.steps else ""
+        return f"{deploy}, then standfastctl roll" if found.steps else deploy
+    return "standfastctl roll" if found.steps else ""
 
 
 def kinds(steps: Iterable[Step]) -> dict[str, list[Step]]:

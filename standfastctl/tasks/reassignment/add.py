@@ -40,6 +40,6 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
                 guardians.roll(cluster, lock)  # if it fails, the movement refuses
             movement.run(lock)
     console.print(
-        f"{host} holds its share; the other services learn of it by a roll\nnext: fab plan"
+        f"{host} holds its share; the other services learn of it by a roll\nnext: standfastctl plan"
     )
     return 0

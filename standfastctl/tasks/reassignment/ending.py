@@ -15,7 +15,7 @@ from standfastctl.tasks.roll.step import Stopped
 @contextmanager
 def ending(task: str, host: str) -> Iterator[None]:
     """End with sentences and an exit code in place of an error."""
-    again = f"next: fab {task} {host} goes on from here"
+    again = f"next: standfastctl {task} {host} goes on from here"
     try:
         yield
     except Held as error:

@@ -38,7 +38,8 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     leaving = cluster.hosts[host]
     if leaving.zookeeper_id:
         connect.die(f"remove: refused: {host} has a vote in ZooKeeper's ensemble\nnext: another "
-                    "machine votes in its place: docs/machines.md, fab move-voter")  # fmt: skip
+                    "machine votes in its place: docs/machines.md, "
+                    "standfastctl move-voter")  # fmt: skip
     plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
     with ending("remove", host):
@@ -58,10 +59,13 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
             lock.keep()
             _refuse_a_voter(cluster, leaving)  # the question and the drain may have taken hours
             _stop(movement, host, clean)
-    again = "make deploy, and fab roll"
+    again = "standfastctl deploy, and standfastctl roll"
     if any(sink.on_each_host for sink in cluster.sinks.values()):
         console.print(f"{host}: what its SQLite sinks hold stays in {STATE}")
-        again = "make deploy, fab roll, and fab refill: it brings the others what those sinks hold"
+        again = (
+            "standfastctl deploy, standfastctl roll, and standfastctl refill: "
+            "it brings the others what those sinks hold"
+        )
     console.print(f"next: take hosts.{host} out of {os.path.relpath(cluster.path)}; {again}")
     return 0
 
@@ -70,11 +74,13 @@ def _refuse_a_voter(cluster: Cluster, host: Host) -> None:
     """Exit unless the running ensemble says that the host does not vote."""
     voting = votes(host, snapshot(ask.everything(cluster, {}, ("voters",))).voters)
     if voting is None:
-        connect.die("remove: refused: ZooKeeper has no leader to say who votes\nnext: fab status")
+        connect.die(
+            "remove: refused: ZooKeeper has no leader to say who votes\nnext: standfastctl status"
+        )
     if voting:
         connect.die(
             f"remove: refused: {host.name} still votes in the running ensemble, though not in the "
-            f"inventory\nnext: fab move-voter, then fab remove {host.name}"
+            f"inventory\nnext: standfastctl move-voter, then standfastctl remove {host.name}"
         )
 
 

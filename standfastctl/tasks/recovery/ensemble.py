@@ -31,9 +31,9 @@ class NoQuorum(OSError):
     def __init__(self, hosts: Sequence[str]) -> None:
         """`hosts` are the hosts whose voter answers, and waits for a quorum."""
         super().__init__("no ZooKeeper serves: there is no quorum, or none is in reach")
-        self.next = "fab status"
+        self.next = "standfastctl status"
         if hosts:
-            then = f"where that cannot be done soon: fab last-stand {hosts[0]}"
+            then = f"where that cannot be done soon: standfastctl last-stand {hosts[0]}"
             self.next = f"switch the silent machines on; {then}"
 
 

@@ -53,7 +53,7 @@ def main(host: str, off: str, yes: bool) -> int:
     words = [word.strip() for word in off.split(",") if word.strip()]
     for word in words:
         ensemble.chosen(cluster, "last-stand: --off", word, cluster.voters)
-    with ending("last-stand", f"fab last-stand {host}"):
+    with ending("last-stand", f"standfastctl last-stand {host}"):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a last stand"):
             return _begin(cluster, console, host, words, yes, seen)
@@ -71,7 +71,7 @@ def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> Non
         raise OSError(plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer")
     console.print(
         f"ZooKeeper goes on with the data of {listed(plan.voters)}. What was acknowledged while "
-        "no surviving broker was in sync is lost: fab audit --ledger names it"
+        "no surviving broker was in sync is lost: standfastctl audit --ledger names it"
     )
     _narrow(cluster, console, _record(cluster, plan), seen)
 
@@ -109,13 +109,13 @@ def _agreed(
         ensemble.refuse("last-stand", plan)
     if wrong := [name for name in off if name not in plan.dead]:
         why = f"--off names {listed(wrong)}, which answers: it is not off"
-        ensemble.refuse("last-stand", Refused(why, "fab status: it says who answers"))
+        ensemble.refuse("last-stand", Refused(why, "standfastctl status: it says who answers"))
     show(console, cluster, plan)
     _fenced(cluster, console, plan, off, yes)
     after = last_stand(cluster, host, ensemble.look(cluster), fenced=True)
     if not isinstance(after, Narrow) or after.dead != plan.dead:
         why = after.why if isinstance(after, Refused) else f"now {listed(after.dead)} are dead"
-        connect.die(f"last-stand: stopped, it changed meanwhile: {why}\nnext: fab status")
+        connect.die(f"last-stand: stopped, it changed meanwhile: {why}\nnext: standfastctl status")
     return _record(cluster, plan)
 
 
@@ -150,7 +150,9 @@ def _narrow(
     if left:
         console.print(Text(f"offline until a host of their in-sync set is back: {places(left)}",
                            "red"))  # fmt: skip
-        console.print("where that host is destroyed: fab rescue shows what the others hold")
+        console.print(
+            "where that host is destroyed: standfastctl rescue shows what the others hold"
+        )
 
 
 def _names(cluster: Cluster, record: Narrowed) -> list[str]:

@@ -27,7 +27,7 @@ def main(host: str, discard: bool) -> int:
     """Rejoin a host. Return the exit code: 0 it is back, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("rejoin of"), tasks.console()
     ensemble.chosen(cluster, "rejoin", host, cluster.voters)
-    with ending("rejoin", f"fab rejoin {host}"):
+    with ending("rejoin", f"standfastctl rejoin {host}"):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a rejoin"):
             return _rejoin(cluster, console, host, discard, seen)

@@ -50,9 +50,9 @@ def main(elect: str, gone: str, yes: bool) -> int:
     except ensemble.NoQuorum as error:
         connect.die(f"rescue: {error}\nnext: {error.next}")
     except OSError as error:
-        connect.die(f"rescue: {error}\nnext: fab rescue")
+        connect.die(f"rescue: {error}\nnext: standfastctl rescue")
     except KeyboardInterrupt:
-        connect.die("rescue: interrupted; fab rescue shows what is left", code=130)
+        connect.die("rescue: interrupted; standfastctl rescue shows what is left", code=130)
 
 
 def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool) -> int:
@@ -72,7 +72,9 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
         said = lost(one, what) if isinstance(what, Election) else f"{one.name}: {what}"
         console.print(Text(said, "red" if isinstance(what, Election) else "yellow"))
     ready = ",".join(name for name, plan in plans.items() if isinstance(plan, Election))
-    again = f"fab rescue --elect {ready}" + (f" --gone {','.join(destroyed)}" if destroyed else "")
+    again = f"standfastctl rescue --elect {ready}" + (
+        f" --gone {','.join(destroyed)}" if destroyed else ""
+    )
     if not elect:
         if ready:
             last_chance(console, found)
@@ -81,7 +83,7 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
     wanted = _wanted(elect, found)
     for name in wanted:
         if not isinstance(plans[name], Election):
-            then = again if ready else "when that is done: fab rescue"
+            then = again if ready else "when that is done: standfastctl rescue"
             why = f"refused, and nothing was changed: {name}: {plans[name]}"
             connect.die(f"rescue: {why}\nnext: {then}")
     prompt = "type the partitions whose records are given up: "
@@ -199,7 +201,9 @@ def _elect(
     for one, plan in chosen:
         _lead(cluster, one, plan)
         console.print(f"{one.name}: {plan.host} leads from offset {plan.end} on")
-    console.print("next: fab status; then fab audit, with --ledger where there is one")
+    console.print(
+        "next: standfastctl status; then standfastctl audit, with --ledger where there is one"
+    )
 
 
 def begin_empty(cluster: Cluster, lost: Places) -> None:

@@ -40,7 +40,9 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
                 console.print(f"{host.name}: {now.sentence(first, said - began)}")
         if time.monotonic() - moved > STILL:
             where = f"journalctl -u kafka.service on {host.name}"
-            raise OSError(f"its copies have stood still for {STILL:.0f} s: fab status; {where}")
+            raise OSError(
+                f"its copies have stood still for {STILL:.0f} s: standfastctl status; {where}"
+            )
         time.sleep(EVERY)
 
 

@@ -107,7 +107,7 @@ class Replacement:
             self.console.print(f"{name}: Standfast runs there, and no replacement is under way")
             self.names.remove(name)
         if not self.names:
-            print("nothing to replace; next: fab status")
+            print("nothing to replace; next: standfastctl status")
             return 0
         self.route(seen)
         if new:
@@ -128,7 +128,10 @@ class Replacement:
         if how is Route.RESTORE:
             deploy(self.cluster, part=Part.FILES)
             self.forget()
-            print("next: fab restore FILE, with the newest backup; without one: fab restore none")
+            print(
+                "next: standfastctl restore FILE, with the newest backup; without one: "
+                "standfastctl restore none"
+            )
             return 1
         self.forget()  # from here on it is a first deploy, which `make deploy` resumes
         deploy(self.cluster)
@@ -164,7 +167,7 @@ class Replacement:
         self.forget()
         if whole:
             return self.verify() or code
-        print("the other machines are not back yet; next: fab status")
+        print("the other machines are not back yet; next: standfastctl status")
         return code
 
     def say(self, what: str) -> None:

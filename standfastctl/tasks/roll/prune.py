@@ -47,7 +47,7 @@ def main(yes: bool) -> int:
                 if not yes and _look(cluster, sets)[:2] != (there, []):
                     connect.die(
                         "prune: the cluster changed while the question was open, so what was put "
-                        "aside stays\nnext: fab prune"
+                        "aside stays\nnext: standfastctl prune"
                     )
                 wrong |= _remove(cluster, {name: list(paths) for name, paths in there.items()})
     except Held as error:

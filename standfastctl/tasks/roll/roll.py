@@ -1,8 +1,7 @@
 """Make live what a deploy staged: one process at a time, a gate before it and a gate after it.
 
-The roll is a plain loop. Each turn looks at the cluster anew and takes the first step that is due.
-All state is on the hosts, so an interrupted roll resumes where it stopped. Any doubt stops the
-roll. step.py carries out a single step.
+Each turn of the loop checks the cluster and takes the first step that is due (step.py). All state
+is on the hosts, so an interrupted roll resumes where it stopped. Any doubt stops the roll.
 """
 
 from __future__ import annotations
@@ -48,7 +47,9 @@ def main(only: str, yes: bool, wait: int) -> int:
     except Held as error:
         connect.die(f"roll: {error}")
     except KeyboardInterrupt:
-        print("standfast: roll: left at once; `fab roll` goes on from here", file=sys.stderr)
+        print(
+            "standfast: roll: left at once; `standfastctl roll` goes on from here", file=sys.stderr
+        )
         return 130
 
 
@@ -69,7 +70,7 @@ def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
 class Roll:
     """One roll over one cluster. `fab reboot` and `fab patch` are rolls with steps of their own."""
 
-    task, again = "roll", "fab roll"  # the task's name, and the command that resumes it
+    task, again = "roll", "standfastctl roll"  # the task's name, and the command that resumes it
     over = "every process runs what is staged"
 
     def __init__(
@@ -103,7 +104,7 @@ class Roll:
         steps = self.order(seen)
         waiting = self.held_back(seen)
         if not steps and not seen.machines:
-            connect.die(f"{self.task}: no machine could be asked; next: fab status")
+            connect.die(f"{self.task}: no machine could be asked; next: standfastctl status")
         if not steps and holes:
             print(f"what is due on {listed(holes)} is not known; elsewhere {self.over}")
             return 1
@@ -180,7 +181,7 @@ class Roll:
         if missing := self.missing(seen):
             connect.die(
                 f"roll: the inventory asks for other files than are staged ({names_of(missing)}): "
-                "make deploy, then fab roll"
+                "standfastctl deploy, then standfastctl roll"
             )
 
     def held_back(self, seen: Snapshot) -> list[str]:
@@ -282,7 +283,9 @@ class Roll:
         lines = [f"{self.task}: stopped after {after}, {len(self.done)} done: {stop}"]
         lines += [f"  {finding}" for finding in stop.findings]
         lines.append(f"  not done: {names(left)}" if left else "  nothing else was due")
-        lines.append(f"  next: fab status; when that is mended, {self.again} goes on from here")
+        lines.append(
+            f"  next: standfastctl status; when that is mended, {self.again} goes on from here"
+        )
         connect.die("\n".join(lines))
 
 

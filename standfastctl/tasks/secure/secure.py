@@ -34,10 +34,12 @@ from standfastctl.tasks.roll.screen import since
 NEXT = {
     Stage.PLAINTEXT: "take `security` out of the inventory, and put ports.kafka back to {plain}",
     Stage.APPLICATIONS: (
-        "give each application its identity (fab identity feed), and point it to port {tls}; "
-        "then fab secure --close"
+        "give each application its identity (standfastctl identity feed), "
+        "and point it to port {tls}; "
+        "then standfastctl secure --close"
     ),
-    Stage.SECURE: "make verify; and fab plan, which names rights that no entry asks for",
+    Stage.SECURE: "standfastctl verify; and standfastctl plan, "
+    "which names rights that no entry asks for",
 }
 
 
@@ -53,7 +55,7 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
         connect.die(
             "secure: the inventory has no `security`: docs/security.md shows the key", code=2
         )
-    again = f"fab secure{' --close' if close else ' --back' if back else ''}"
+    again = f"standfastctl secure{' --close' if close else ' --back' if back else ''}"
     with ending("secure", again):
         if dry:
             seen = look(cluster)
@@ -125,7 +127,7 @@ def _standing(cluster: Cluster, seen: Snapshot) -> set[Securing]:
     found = set()
     for name, machine in seen.machines.items():
         if (stage := stages.reached(machine)) is None:
-            raise OSError(f"nothing runs on {name} yet: make deploy")
+            raise OSError(f"nothing runs on {name} yet: standfastctl deploy")
         found.add(stages.noted(machine) or Securing(stage, plain, cluster.ports.kafka))
     return found
 

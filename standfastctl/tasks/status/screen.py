@@ -49,7 +49,7 @@ def _verdict(status: Status) -> RenderableType:
         first = do == found.next
         table.add_row("", Text(f"{'next' if first else 'do'}: {do}", "bold" if first else ""))
     if len(found.causes) > SHOWN:
-        table.add_row("-", f"and {len(found.causes) - SHOWN} more: fab status --json")
+        table.add_row("-", f"and {len(found.causes) - SHOWN} more: standfastctl status --json")
     return Group(Text(found.headline, f"bold {COLOURS[found.state]}"), table)
 
 

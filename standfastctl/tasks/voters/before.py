@@ -29,23 +29,28 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
             tasks.rendered(everybody).items()}  # fmt: skip
     seen = snapshot(ask.everything(everybody, sets, ("machines", "voters", "registry"), False))
     if found := last_stand.refusals(everybody, seen):
-        return Refused(str(found[0]), "fab status")
+        return Refused(str(found[0]), "standfastctl status")
     if silent := [name for name, why in seen.unasked.items() if why != BARE]:
         why = f"{silent[0]} does not answer over SSH ({seen.unasked[silent[0]]})"
-        return Refused(why, f"switch it on; where it died for good: fab replace {silent[0]}")
+        return Refused(
+            why, f"switch it on; where it died for good: standfastctl replace {silent[0]}"
+        )
     port = cluster.ports.kafka
     brokers = set(health.strangers(cluster, seen.registry).values())
     for name, voter in everybody.witnesses.items():
         if f"{voter.address}:{port}" in brokers:
             why = f"{name} has a broker as well, and the inventory does not name it"
-            after = f"name it under hosts, without a zookeeper_id; afterwards: fab remove {name}"
+            after = (
+                "name it under hosts, without a zookeeper_id; afterwards: "
+                f"standfastctl remove {name}"
+            )
             return Refused(why, after)
     # A voter that joins or leaves in an interrupted step need not serve.
     steady = frozenset.intersection(*running)
     for name, node in everybody.voters.items():
         ill = health.serves(name, seen.voters.get(name))
         if ill and (node.zookeeper_id, node.address) in steady:
-            return Refused(str(ill[0]), "fab status: mend that first")
+            return Refused(str(ill[0]), "standfastctl status: mend that first")
     wanted = voters_of(cluster)
     for name in cluster.hosts:
         here = seen.machines[name].set_of("kafka") if name in seen.machines else None
@@ -53,7 +58,9 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
         connects = properties(found_there.get(SERVER, "")).get("zookeeper.connect")
         if connects and unknown(connects, cluster.ports.zookeeper, wanted):
             why = f"the broker of {name} knows fewer than two of the voters that would be left"
-            return Refused(why, "move fewer at once; fab move-voter ends with a roll that tells it")
+            return Refused(
+                why, "move fewer at once; standfastctl move-voter ends with a roll that tells it"
+            )
     return None
 
 

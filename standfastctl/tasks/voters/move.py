@@ -38,13 +38,13 @@ def main(dry: bool, yes: bool) -> int:
     usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("voters of"), tasks.console()
-    with ending("move-voter", "fab move-voter"):
+    with ending("move-voter", "standfastctl move-voter"):
         wanted, running = between.voters_of(cluster), look(cluster)
         ahead = steps(running, wanted)
         if isinstance(ahead, Refused):
             ensemble.refuse("move-voter", ahead)
         if not ahead:
-            print("nothing to move: the voters are the inventory's; next: fab plan")
+            print("nothing to move: the voters are the inventory's; next: standfastctl plan")
             return 0
         names = named(cluster, frozenset().union(*running))
         everybody = between.with_voters(cluster, wanted.union(*running), names)
@@ -59,7 +59,7 @@ def main(dry: bool, yes: bool) -> int:
             # The question may have been open for long, and without the lock.
             if look(cluster) != running:
                 why = "the voters changed since the steps were shown"
-                ensemble.refuse("move-voter", Refused(why, "fab move-voter"))
+                ensemble.refuse("move-voter", Refused(why, "standfastctl move-voter"))
             if refused := refusal(cluster, everybody, running):
                 ensemble.refuse("move-voter", refused)
             return Move(cluster, console, everybody, names, lock).run()
@@ -203,7 +203,7 @@ class Voting(Roll):
     until then one voter still knows the old list.
     """
 
-    task, again = "move-voter", "fab move-voter"
+    task, again = "move-voter", "standfastctl move-voter"
     over = "every voter has the new list"
     before_last: Callable[[], object]
 

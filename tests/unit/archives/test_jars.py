@@ -27,7 +27,8 @@ def test_a_jar_that_differs_is_named_with_what_to_do() -> None:
     found = {ZSTD.name: "c" * 64, NETTY.name: NETTY.sha256}
     (problem,) = jars.differences("kafka", LOCKED, found)
     assert str(problem) == (
-        "kafka: zstd-jni-1.5.6-4.jar: differs from dist/jars.lock (locked aaaaaaaaaaaa…, found "
+        "kafka: zstd-jni-1.5.6-4.jar: "
+        "differs from standfastctl/archives/jars.lock (locked aaaaaaaaaaaa…, found "
         "cccccccccccc…): delete ~/.m2/repository/com/github/luben/zstd-jni/1.5.6-4 and run again; "
         "if it differs still, somebody changed it: do not use it"
     )
@@ -36,7 +37,8 @@ def test_a_jar_that_differs_is_named_with_what_to_do() -> None:
 def test_a_jar_that_is_missing_is_named() -> None:
     (problem,) = jars.differences("kafka", LOCKED, {ZSTD.name: ZSTD.sha256})
     assert str(problem).startswith(
-        "kafka: n-2-linux-x86_64.jar: is in dist/jars.lock, but dist/kafka.pom.xml does not"
+        "kafka: n-2-linux-x86_64.jar: is in standfastctl/archives/jars.lock, "
+        "but standfastctl/archives/kafka.pom.xml does not"
     )
 
 

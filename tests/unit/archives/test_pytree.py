@@ -73,15 +73,13 @@ def test_the_tree_leaves_out_what_differs_from_build_to_build(tmp_path: Path) ->
     assert names == ["lib/kazoo-2.dist-info/METADATA", "lib/kazoo/client.py"]
 
 
-def test_a_file_moved_inside_the_package_makes_another_tree(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_file_moved_inside_the_package_makes_another_tree(tmp_path: Path) -> None:
     """The hosts' folder is named after the tree's digest: the same name would keep the old tree."""
     here, there = tmp_path / "standfast/gate.py", tmp_path / "standfast/gate/gate.py"
     there.parent.mkdir(parents=True)
     here.write_text("same")
     there.write_text("same")
-    assert artifacts._digest(here) != artifacts._digest(there)
+    assert artifacts._package(tmp_path, here) != artifacts._package(tmp_path, there)
 
 
 def start(tmp_path: Path, version: tuple[int, int]) -> subprocess.CompletedProcess[str]:

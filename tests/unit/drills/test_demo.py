@@ -70,7 +70,7 @@ def test_the_table_does_not_hide_what_is_missing() -> None:
 def test_what_to_try_next_can_be_typed_as_it_stands() -> None:
     text = shown(try_next(load(ROOT / "inventory" / "lab.yml"), "file:///lab.html"), 200)
     assert text.endswith("file:///lab.html\n")
-    assert "  make verify\n" in text
+    assert "  standfastctl verify\n" in text
     assert ".venv/bin/python -m lab ssh kafka1 \"bash -lc '" in text
     assert "--bootstrap-server \\$KAFKA " in text
 

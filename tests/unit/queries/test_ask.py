@@ -86,7 +86,7 @@ def test_what_never_answers_is_not_waited_for_longer_than_allowed(silent: int) -
     lab = verify_base.lab()
     found = verdict(lab, snapshot(answers), {}, {})
     assert (found.state, found.unknown) == ("degraded", True)
-    assert found.next.startswith("fab status --wait")
+    assert found.next.startswith("standfastctl status --wait")
 
 
 def test_only_the_parts_that_were_asked_for_are_answered(closed: int) -> None:

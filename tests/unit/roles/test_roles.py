@@ -56,7 +56,9 @@ def test_a_majority_of_wiped_voters_is_refused_and_named() -> None:
 def test_no_ensemble_begins_empty_beside_kafkas_data() -> None:
     """It would know none of its topics."""
     lost = replace(EMPTY, has_kafka=True)
-    with pytest.raises(ValueError, match=r"Kafka's on a, b: .* fab restore brings them back"):
+    with pytest.raises(
+        ValueError, match=r"Kafka's on a, b: .* standfastctl restore brings them back"
+    ):
         may_bootstrap({"a": lost, "b": lost, "c": EMPTY})
     assert not may_bootstrap({"a": replace(FULL, has_kafka=True), "b": FULL, "c": lost})
 

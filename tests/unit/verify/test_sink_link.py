@@ -29,7 +29,7 @@ def test_a_verified_link_passes(tmp_path, monkeypatch):
     [
         (link("prefer", False), "plaintext .*set sinks.warehouse.authority"),
         (link("require", True), "name is not verified .*set sinks.warehouse.authority"),
-        ("{}", "does not report the link: make deploy"),
+        ("{}", "does not report the link: standfastctl deploy"),
     ],
 )
 def test_another_link_neither_passes_nor_fails(tmp_path, monkeypatch, answer, says):

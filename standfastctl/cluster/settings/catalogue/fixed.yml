@@ -15,7 +15,7 @@ hosts.NAME.address:
   why: >-
     the other brokers and voters look for it at the old address until each of them is restarted, and
     the ensemble could lose its majority half-way
-  instead: put it back; only a new machine may bring another one (fab replace)
+  instead: put it back; only a new machine may bring another one (standfastctl replace)
 ports.kafka:
   why: >-
     brokers are restarted one by one: meanwhile some would listen at one port and some at the other,
@@ -40,13 +40,13 @@ security:
   why: >-
     servers are restarted one by one, and meanwhile those with TLS and those without it could not talk
     to each other
-  instead: put it back; fab secure moves a running cluster to TLS, stage by stage
+  instead: put it back; standfastctl secure moves a running cluster to TLS, stage by stage
 voters:
   why: >-
     voters are restarted one by one, and meanwhile the old ones count as well as the new: they could
     elect two leaders
   instead: >-
-    fab move-voter: it adds new voters and stops old ones, one at a time
+    standfastctl move-voter: it adds new voters and stops old ones, one at a time
 log.dirs:
   why: >-
     the broker would begin with an empty directory, and what only its disk holds would be gone from
@@ -68,7 +68,7 @@ the protocol of an upgrade:
   why: >-
     {kafka} does not know it yet, and could not talk to the brokers that speak it already
   instead: >-
-    two rolls do it: write inter.broker.protocol.version: "{old}" under kafka.settings, make deploy, fab
+    two rolls do it: write inter.broker.protocol.version: "{old}" under kafka.settings, standfastctl deploy, standfastctl
     roll; then leave it out again
 offsets.topic.num.partitions:
   why: >-

@@ -180,7 +180,7 @@ def test_what_lies_there_already_is_the_rolls_alone() -> None:
     assert found.files == ()
     (step,) = found.steps
     assert step.staged
-    assert following(found) == "fab roll"
+    assert following(found) == "standfastctl roll"
     assert "kafka on kafka1, kafka2, kafka3 (staged already)" in shown(found)
 
 
@@ -219,7 +219,7 @@ def test_a_machine_that_was_never_deployed_to_is_installed_and_no_error() -> Non
     found = planned(seen(kafka3=bare("kafka3")))
     assert (found.install, found.files, found.mends, found.unasked) == (("kafka3",), (), (), {})
     assert found.code == 2
-    assert following(found) == "make deploy"
+    assert following(found) == "standfastctl deploy"
 
 
 def test_a_machine_without_python_was_never_deployed_to() -> None:
@@ -277,7 +277,7 @@ def test_a_service_that_merely_stopped_is_started_by_a_deploy() -> None:
     down = unit_is(machine("kafka1", meta_properties={}), "kafka.service", ActiveState="inactive")
     found = planned(seen(kafka1=down))
     assert found.mends == (Mend(("kafka1",), "kafka.service: does not run, and is started"),)
-    assert following(found) == "make deploy"
+    assert following(found) == "standfastctl deploy"
 
 
 def test_a_service_that_does_not_run_and_changes_is_the_rolls_and_comes_first() -> None:
@@ -289,7 +289,7 @@ def test_a_service_that_does_not_run_and_changes_is_the_rolls_and_comes_first() 
         ("zookeeper", ALL, False),
         ("kafka", ("kafka1", "kafka2"), False),
     ]
-    assert following(found) == "make deploy, then fab roll"
+    assert following(found) == "standfastctl deploy, then standfastctl roll"
     assert "it does not run, and comes first" in shown(found)
 
 
@@ -450,7 +450,7 @@ def test_changes_of_topics_are_a_deploys_and_made_at_once() -> None:
             "",
         ),
     ]
-    assert (found.code, following(found)) == (2, "make deploy")
+    assert (found.code, following(found)) == (2, "standfastctl deploy")
     assert as_object(cluster, found)["topics"][1] == {
         "what": "trades: retention.ms: 1 -> 1209600000",
         "why": "The days that the inventory promises, and those of an outage.",
@@ -469,7 +469,7 @@ def test_a_refused_topic_ends_the_plan_with_an_error() -> None:
     assert found.topics == ()
     assert found.code == 1
     assert "topics.trades.partitions: 9 -> 6" in shown(found)
-    assert following(found) == "put back what is refused, then fab plan"
+    assert following(found) == "put back what is refused, then standfastctl plan"
 
 
 def test_every_topic_of_a_cluster_that_was_never_started_is_to_be_made() -> None:

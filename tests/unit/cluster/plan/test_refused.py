@@ -231,7 +231,7 @@ def test_voters_change_by_fab_move_voter_alone() -> None:
     fewer = replace(lab(), witnesses={"witness1": lab().witnesses["witness1"]})
     (found,) = refused(fewer, kafka1=seen("kafka1"))
     assert (found.what, found.old, found.new) == ("voters", "1 2 3 4 5", "1 2 3 4")
-    assert "fab move-voter" in found.instead
+    assert "standfastctl move-voter" in found.instead
     there, sets = {"kafka1": seen("kafka1")}, {"kafka1": rendered(fewer, "kafka1")}
     assert refusals(fewer, sets, there, moving=True) == []
     none = replace(lab(), witnesses={})

@@ -26,5 +26,8 @@ def test_the_status_says_who_takes_it_away() -> None:
     found = changed(
         "healthy", lambda a: a["topics"]["topics"]["trades"]["own"].update({COPIES[1]: "0:1"})
     )
-    assert (found.state, found.next) == ("full", "fab add kafka1: it takes the limits away")
+    assert (found.state, found.next) == (
+        "full",
+        "standfastctl add kafka1: it takes the limits away",
+    )
     assert "how fast copies are filled is still limited: trades" in found.line

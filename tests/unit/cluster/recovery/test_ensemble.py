@@ -112,34 +112,35 @@ LIVES = Sight(complaint="no such user", answers=frozenset({3888}))
 NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     "a quorum serves": (
         "kafka2", world(kafka2=SERVES, witness1=there()),
-        ("ZooKeeper serves, with a quorum: kafka2 says so", "fab status"),
+        ("ZooKeeper serves, with a quorum: kafka2 says so", "standfastctl status"),
     ),
     "a quorum serves elsewhere": (
-        "kafka2", world(witness1=SERVES), ("witness1 says so", "fab status"),
+        "kafka2", world(witness1=SERVES), ("witness1 says so", "standfastctl status"),
     ),
     "the host is away": (
         "kafka1", world(kafka2=there(), witness1=there()),
         ("kafka1 cannot be looked at (it answers to nothing)", "those that can be are kafka2",
-         "fab last-stand kafka2"),
+         "standfastctl last-stand kafka2"),
     ),
     "every host is away": (
         "kafka1", world(witness1=there()), ("nor can any other host", "ssh kafka1"),
     ),
     "enough are there": (
         "kafka2", world(kafka2=there(), witness1=there(), witness2=there()),
-        ("kafka2, witness1 and witness2 are there, 3 of 5", "fab status"),
+        ("kafka2, witness1 and witness2 are there, 3 of 5", "standfastctl status"),
     ),
     "the host is damaged": (
         "kafka2", world(kafka2=DAMAGED, witness1=there()),
-        ("ZooKeeper's data on kafka2 cannot be used: log.1: fails", "fab last-stand witness1"),
+        ("ZooKeeper's data on kafka2 cannot be used: "
+        "log.1: fails", "standfastctl last-stand witness1"),
     ),
     "every voter is empty": (
         "kafka2", dict.fromkeys(("kafka1", "kafka2", "kafka3", "witness1", "witness2"), EMPTY),
-        ("no voter has its data any more", "fab restore"),
+        ("no voter has its data any more", "standfastctl restore"),
     ),
     "the host is empty": (
         "kafka2", world(kafka2=EMPTY, witness1=there()),
-        ("data on kafka2 cannot be used: it holds no data", "fab last-stand witness1"),
+        ("data on kafka2 cannot be used: it holds no data", "standfastctl last-stand witness1"),
     ),
     "a silent one answers at a port": (
         "kafka2", world(kafka2=there(), kafka3=LIVES),
@@ -237,7 +238,7 @@ def test_the_last_one_that_comes_back_ends_it(cluster: Cluster) -> None:
 
 def test_without_a_last_stand_nobody_has_to_come_back(cluster: Cluster) -> None:
     seen = dict.fromkeys(NAMES, there(mode="follower", members=ALL))
-    refused(rejoin(cluster, "kafka1", seen), "no last stand is under way", "fab status")
+    refused(rejoin(cluster, "kafka1", seen), "no last stand is under way", "standfastctl status")
 
 
 def test_who_could_not_be_asked_may_know_of_a_last_stand(cluster: Cluster) -> None:
@@ -306,7 +307,7 @@ def test_a_return_that_was_interrupted_goes_on(cluster: Cluster, mine: Sight, wi
 def test_the_return_of_another_is_brought_to_its_end_first(cluster: Cluster) -> None:
     seen = inside(2, kafka1=there(record=WIDER), kafka3=there())
     why = "the return of kafka1 was interrupted"
-    refused(rejoin(cluster, "kafka3", seen), why, "fab rejoin kafka1")
+    refused(rejoin(cluster, "kafka3", seen), why, "standfastctl rejoin kafka1")
 
 
 def test_nobody_comes_back_into_an_ensemble_that_does_not_serve(cluster: Cluster) -> None:
@@ -378,10 +379,10 @@ def test_what_the_last_stand_never_had_is_not_thrown_away_unasked(
     cluster: Cluster, mine: Sight, says: str
 ) -> None:
     seen = inside(2, kafka1=mine, witness1=mine)
-    next_step = "copy /var/lib/kafka of kafka1; then fab rejoin kafka1 --discard"
+    next_step = "copy /var/lib/kafka of kafka1; then standfastctl rejoin kafka1 --discard"
     assert refused(rejoin(cluster, "kafka1", seen), f"kafka1 {says}", LOSES).next == next_step
     witness = refused(rejoin(cluster, "witness1", seen), says, LOSES)
-    assert witness.next == "fab rejoin witness1 --discard", "it has no broker"
+    assert witness.next == "standfastctl rejoin witness1 --discard", "it has no broker"
 
 
 def test_a_checksum_that_is_not_known_proves_nothing(cluster: Cluster) -> None:
@@ -429,10 +430,10 @@ def test_the_widest_record_of_the_latest_last_stand_is_the_one() -> None:
 @pytest.mark.parametrize(
     ("members", "says"),
     [
-        ((2,), "when kafka1 is mended, switch it on, and: fab rejoin kafka1"),
-        ((1, 2, 4), "when kafka3 is mended, switch it on, and: fab rejoin kafka3"),
-        ((1, 2, 3), "when witness1 is mended, switch it on, and: fab rejoin witness1"),
-        ((1, 2, 3, 4, 5), "fab status"),
+        ((2,), "when kafka1 is mended, switch it on, and: standfastctl rejoin kafka1"),
+        ((1, 2, 4), "when kafka3 is mended, switch it on, and: standfastctl rejoin kafka3"),
+        ((1, 2, 3), "when witness1 is mended, switch it on, and: standfastctl rejoin witness1"),
+        ((1, 2, 3, 4, 5), "standfastctl status"),
     ],
 )
 def test_the_hosts_come_back_before_the_witnesses(

@@ -29,8 +29,8 @@ def shown(tmp_path: Path) -> tuple[str, str]:
     [
         (0, GOOD, ()),
         (334, GOOD, ()),
-        (336, DUE, ("ends within 30 days: fab renew",)),
-        (366, BAD, ("has ended: fab renew",)),
+        (336, DUE, ("ends within 30 days: standfastctl renew",)),
+        (366, BAD, ("has ended: standfastctl renew",)),
     ],
 )
 def test_a_certificate_is_good_until_a_month_before_its_end(
@@ -46,7 +46,7 @@ def test_a_certificate_is_good_until_a_month_before_its_end(
 def test_a_server_that_shows_another_one_or_none_is_not_good(shown: tuple[str, str]) -> None:
     now = datetime.now(UTC)
     other = held("kafka1", "kafka", shown[0], now, {AT: {"certificate": shown[1]}})
-    assert (other.code, other.wrong) == (DUE, (f"{AT} shows another one: fab renew",))
+    assert (other.code, other.wrong) == (DUE, (f"{AT} shows another one: standfastctl renew",))
     none = held("kafka1", "kafka", shown[0], now, {AT: {"complaint": "Connection refused"}})
     assert (none.code, none.wrong) == (BAD, (f"{AT} shows none: Connection refused",))
     assert not other.in_use
@@ -57,21 +57,21 @@ def test_a_consumer_shows_the_new_one_after_its_next_start(shown: tuple[str, str
     found = held("kafka1", "collector", shown[0], datetime.now(UTC), stale=True)
     assert found.code == DUE
     assert found.wrong == (
-        "its process shows another one until it restarts: fab renew -i collector",
+        "its process shows another one until it restarts: standfastctl renew -i collector",
     )
 
 
 @pytest.mark.parametrize(("text", "says"), [("", "is missing"), ("nothing", "cannot be read")])
 def test_what_cannot_be_read_is_never_good(text: str, says: str) -> None:
     found = held("kafka1", "kafka", text, datetime.now(UTC))
-    assert (found.code, found.wrong) == (BAD, (f"{says}: fab renew",))
+    assert (found.code, found.wrong) == (BAD, (f"{says}: standfastctl renew",))
 
 
 def test_an_authority_is_replaced_and_not_renewed(tmp_path: Path) -> None:
     signs = authority.of(loaded(tmp_path, "security: {authority: authority}"))
     then = datetime.now(UTC) + timedelta(days=3640)
     found = held("controller", "cluster authority", signs.certificates["cluster"], then)
-    assert found.wrong == ("ends within 30 days: fab authority",)
+    assert found.wrong == ("ends within 30 days: standfastctl authority",)
 
 
 def test_voters_and_brokers_have_ports_that_show_certificates(tmp_path: Path) -> None:

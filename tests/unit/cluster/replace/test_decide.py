@@ -57,7 +57,7 @@ def test_a_machine_may_be_replaced_while_all_others_are_whole() -> None:
         (
             DEAD,
             "kafka1",
-            "switch kafka2 on; if that takes days: fab replace kafka1 --without=kafka2",
+            "switch kafka2 on; if that takes days: standfastctl replace kafka1 --without=kafka2",
         ),
         (DEAD, "witness1", "kafka2 cannot be asked"),
         ("broker-missing", "kafka1", "another machine is ill: broker 2"),
@@ -84,7 +84,7 @@ def test_no_ensemble_is_narrowed_while_a_voter_that_is_off_may_hold_newer_data()
 
 def test_a_cluster_begins_empty_only_on_the_operators_word_and_with_every_disk_gone() -> None:
     hosts, down = ",".join(LAB.hosts), seen("all-down")
-    assert said(LAB, hosts, down).endswith(f"next: fab replace {hosts} --discard")
+    assert said(LAB, hosts, down).endswith(f"next: standfastctl replace {hosts} --discard")
     assert route(LAB, list(LAB.hosts), down, discard=True) is Route.ANEW
     assert "switch kafka3 on" in said(without("kafka3"), "kafka1,kafka2", down, discard=True)
 
@@ -100,13 +100,13 @@ def test_where_the_others_have_firewalls_they_learn_a_new_address_first() -> Non
 def test_no_empty_broker_takes_the_place_of_the_last_copy_in_sync() -> None:
     refused = isr(DEAD, 2, discard=True)
     assert "only destroyed disks were in sync for trades 0" in refused
-    assert "fab rescue --elect=all --gone=kafka2" in refused
+    assert "standfastctl rescue --elect=all --gone=kafka2" in refused
     # While another of the set lives that one leads, and the dead one is taken out.
     assert "destroyed" not in isr(DEAD, 2, 3)
 
 
 def test_a_partition_without_any_replica_begins_empty_only_on_the_operators_word() -> None:
-    assert isr(DEAD, 2, replicas=[2]).endswith("next: fab replace kafka2 --discard")
+    assert isr(DEAD, 2, replicas=[2]).endswith("next: standfastctl replace kafka2 --discard")
     assert isr(DEAD, 2, replicas=[2], discard=True) == ""
 
 

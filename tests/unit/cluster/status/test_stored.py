@@ -143,7 +143,7 @@ def test_dead_letters_are_counted_for_each_collector_with_what_to_type() -> None
     found = changed("healthy", bury)
     assert (found.state, found.next) == (
         "full",
-        "fab audit --collector archive; then fab refill --dead-letters",
+        "standfastctl audit --collector archive; then standfastctl refill --dead-letters",
     )
     assert "archive put 3 records aside as dead letters since it was started" in found.line
 

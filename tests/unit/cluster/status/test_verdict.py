@@ -65,12 +65,13 @@ TABLE: dict[str, tuple[State, str, str]] = {
         "down",
         "(without a leader); kafka1, kafka2, witness1 and witness2 answer to nothing",
         "switch kafka1, kafka2, witness1 and witness2 on, or mend the network"
-        f"{DESTROYED}; where that cannot be done soon: fab last-stand kafka3",
+        f"{DESTROYED}; where that cannot be done soon: standfastctl last-stand kafka3",
     ),
     "narrowed": (
         "last stand",
         "kafka3 takes all writes alone",
-        "one at a time: switch kafka1 on, or mend its network; fab rejoin kafka1" + DESTROYED,
+        "one at a time: switch kafka1 on, or mend its network; standfastctl rejoin kafka1"
+        + DESTROYED,
     ),
     "under-min-isr": (
         "down",
@@ -138,7 +139,7 @@ def test_an_end_of_a_last_stand_that_was_interrupted_says_what_ends_it() -> None
     found = changed("narrowed", narrowed_to(1, 2, 3, 4, 5, lead=True))
     then = {cause.what: cause.do for cause in found.causes}
     ends = [do for what, do in then.items() if "its end was interrupted" in what]
-    assert ends == ["fab rejoin witness2"]
+    assert ends == ["standfastctl rejoin witness2"]
     assert not [do for do in then.values() if do.endswith("then: ")]
 
 
@@ -272,7 +273,7 @@ def test_brokers_that_catch_up_are_said_together() -> None:
 
 def test_a_declared_topic_that_is_missing_is_an_outage() -> None:
     found = changed("healthy", lambda a: a["topics"]["topics"].pop("trades"))
-    assert (found.state, found.next) == ("down", "make deploy")
+    assert (found.state, found.next) == ("down", "standfastctl deploy")
     assert "there is no topic trades" in found.headline
 
 
@@ -372,7 +373,7 @@ def test_a_voter_of_another_ensemble_is_not_full() -> None:
 
     found = changed("healthy", other)
     assert "counts other voters than the inventory's" in found.line
-    assert "fab move-voter" in str(found.causes)
+    assert "standfastctl move-voter" in str(found.causes)
 
 
 def test_no_controller_and_a_strange_broker_are_said() -> None:
@@ -405,7 +406,7 @@ def test_a_broker_that_just_started_is_waited_for() -> None:
 
     found = changed("broker-missing", new)
     assert "kafka on kafka2 does not answer yet, its process is new" in found.line
-    assert found.next.startswith("fab status --watch")
+    assert found.next.startswith("standfastctl status --watch")
 
 
 def test_a_broker_that_is_not_well_is_not_called_behind_as_well() -> None:
@@ -435,7 +436,7 @@ def test_a_stale_set_on_a_broker_that_is_down_is_rolled_first() -> None:
         here["staged"] = "0123456789abcdef"
 
     found = changed("broker-missing", stage)
-    assert (found.state, found.next) == ("degraded", "fab roll")
+    assert (found.state, found.next) == ("degraded", "standfastctl roll")
     assert "what is staged may cure it" in found.line
 
 
@@ -447,14 +448,14 @@ def test_a_stale_process_is_said_and_the_cluster_is_full() -> None:
         "kafka1", "kafka", "kafka.service", "restart", "b", "a", ("num.io.threads: 8 -> 16",)
     )
     found = verdict(LAB, captured.seen("healthy"), {("kafka1", "kafka"): step}, {})
-    assert (found.state, found.next) == ("full", "fab roll")
+    assert (found.state, found.next) == ("full", "standfastctl roll")
     assert "staged and not live: kafka on kafka1 (num.io.threads: 8 -> 16)" in found.line
 
 
 def test_what_is_not_staged_is_said_and_the_cluster_is_full() -> None:
     missing = {("kafka1", "kafka"): FileSet("kafka", "kafka.service", "kafka", {})}
     found = verdict(LAB, captured.seen("healthy"), {}, missing)
-    assert (found.state, found.next) == ("full", "fab plan; then make deploy")
+    assert (found.state, found.next) == ("full", "standfastctl plan; then standfastctl deploy")
 
 
 def test_a_probe_that_is_down_is_said_and_the_cluster_is_full() -> None:
@@ -489,13 +490,13 @@ def test_hosts_that_were_never_deployed_are_called_so(how: str) -> None:
                 machine["sets"] = {name: {**bare, "files": {}} for name in machine["sets"]}
 
     found = changed("healthy", empty)
-    assert (found.state, found.next) == ("down", "make deploy")
+    assert (found.state, found.next) == ("down", "standfastctl deploy")
     assert "nothing was deployed here" in found.headline
 
 
 def test_one_host_without_anything_is_a_machine_that_was_replaced() -> None:
     found = changed("machine-dead", lambda a: a["machines"].update(kafka2={"complaint": BARE}))
-    assert (found.state, found.next) == ("degraded", "fab replace kafka2")
+    assert (found.state, found.next) == ("degraded", "standfastctl replace kafka2")
     assert "a new machine stands in the place of kafka2" in found.line
 
 
@@ -521,16 +522,16 @@ def test_certificates_that_have_ended_are_told_before_all_that_seems_dead(tmp_pa
             answers[part] = {name: {"complaint": why} for name in answers[part]}
 
     silent("certificate verify failed: certificate has expired")
-    assert captured.judged(snapshot(answers)).next == "fab renew"
+    assert captured.judged(snapshot(answers)).next == "standfastctl renew"
     silent("closed")
     answers["at"] = time.time() + 366 * 86_400
     for name in ("kafka1", "kafka2"):
         answers["machines"][name]["identities"] = {"root": files}
     shown = captured.judged(snapshot(answers))
-    assert (shown.state, shown.next) == ("down", "fab renew")
+    assert (shown.state, shown.next) == ("down", "standfastctl renew")
     assert shown.causes[0].what.startswith("certificates have ended on kafka1 and kafka2, and nob")
     answers["at"] = time.time()
-    assert captured.judged(snapshot(answers)).next != "fab renew"
+    assert captured.judged(snapshot(answers)).next != "standfastctl renew"
 
 
 # --- words ---

@@ -60,13 +60,13 @@ def stale(world):
 
 def narrowed(world):
     world.strike(dict.fromkeys(world.cluster.voters.keys() - {"kafka3"}, OFF))
-    world.do("fab last-stand kafka3")
+    world.do("standfastctl last-stand kafka3")
 
 
 def half_rejoined(world):
     narrowed(world)
     world.do("switch kafka1 and kafka2 on")
-    world.do("fab rejoin kafka1")
+    world.do("standfastctl rejoin kafka1")
 
 
 def left_out(world):
@@ -84,7 +84,7 @@ def test_every_mix_has_a_way_back(shape, before):
         lost = world.has_lost_records()
         try:
             steps = follow(world)
-            stated = any(" lost" in what or "fab restore" in do for do, what in steps)
+            stated = any(" lost" in what or "standfastctl restore" in do for do, what in steps)
             assert stated or not lost, steps
             assert lost or not any("--discard" in do or "--elect" in do for do, _ in steps), steps
         except AssertionError as error:
@@ -109,7 +109,7 @@ def test_voters_that_lost_their_data_have_a_way_back(shape):
         for name, tree in zip(voters, kept, strict=True):
             world.of[name].tree = tree
         world.settle()
-        restored = any(do.startswith("fab restore") for do, _ in follow(world))
+        restored = any(do.startswith("standfastctl restore") for do, _ in follow(world))
         assert restored == (not any(kept))
 
 
@@ -119,4 +119,4 @@ def test_voters_that_lost_their_data_have_a_way_back(shape):
 def test_the_machines_are_replaced_by_one_command(destroyed):
     world = World(LAB)
     world.strike(dict.fromkeys(destroyed.split(","), DESTROYED))
-    assert [do for do, _ in follow(world)][1:] == [f"fab replace {destroyed}"]
+    assert [do for do, _ in follow(world)][1:] == [f"standfastctl replace {destroyed}"]

@@ -216,7 +216,7 @@ def test_what_is_gone_is_shown_with_its_offsets_and_counted(
 def test_a_missing_record_is_what_to_act_on_first() -> None:
     part = old(highest=49, stored=[[100, 103]])
     found = task.Found(lab(), {"collector": together([part], {})})
-    assert verdict(found) == "1 record missing; next: fab refill"
+    assert verdict(found) == "1 record missing; next: standfastctl refill"
 
 
 # --- the verdict, and the exit code ---
@@ -238,7 +238,7 @@ BUT_FOR = (
             1,
             "1 dead letter that only the",
         ),
-        ({"stored": [[0, 8]]}, 1, "1 record missing; next: fab refill"),
+        ({"stored": [[0, 8]]}, 1, "1 record missing; next: standfastctl refill"),
         ({"stored": [[0, 9]], "stray": [[4, 4]]}, 1, "1 record of the sinks not as in the log"),
         ({"stored": [[0, 9]], "complaint": "silence"}, 1, "not everything could be read"),
         ({"stored": [[0, 9]], "open": OPEN}, 1, "not known behind an open transaction"),
@@ -248,7 +248,11 @@ BUT_FOR = (
             0,
             "whole: the sinks hold 4 records of the log; 6 not",
         ),
-        ({"committed": 0}, 1, "nothing to judge yet; 10 not collected yet; next: fab status"),
+        (
+            {"committed": 0},
+            1,
+            "nothing to judge yet; 10 not collected yet; next: standfastctl status",
+        ),
     ],
 )
 def test_each_finding_has_its_word_and_its_exit_code(

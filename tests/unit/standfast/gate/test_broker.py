@@ -246,7 +246,7 @@ def test_the_last_damaged_copy_in_sync_holds_its_broker(
     path = hosts.damage(1, 0)
     assert hosts.starts() == 1
     assert "each is the last one in sync" in (said := capsys.readouterr().err)
-    assert "next: fab rescue" in said
+    assert "next: standfastctl rescue" in said
     assert hosts.tree[STATE.format(0)]["isr"] == [1]
     assert path.stat().st_size == 10 * SIZE, "it is the best there is"
     hosts.tree.put(STATE.format(0), {"leader": 2, "isr": [2]})  # as a rescue leaves it

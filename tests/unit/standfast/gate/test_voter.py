@@ -191,7 +191,7 @@ def test_a_voter_that_was_left_out_does_not_start_on_its_old_data(
         assert starts(places, away, serves) == 1
     said = capsys.readouterr().err
     assert "alarm gate-zookeeper: voter 1 must not start: since a last stand" in said
-    assert f"{serves} (voters 2 4) serves without it; fab rejoin" in said
+    assert f"{serves} (voters 2 4) serves without it; standfastctl rejoin" in said
     assert places.data.exists(), "its data are the operator's to judge"
 
 
@@ -258,7 +258,7 @@ def test_a_voter_of_an_earlier_last_stand_does_not_start_beside_a_later_one(
     narrowed(places, *mine)
     with voters_base.voter(members(*serve)) as serves:
         assert starts(places, serves) == 1
-    assert "fab rejoin" in capsys.readouterr().err
+    assert "standfastctl rejoin" in capsys.readouterr().err
 
 
 def test_a_record_that_makes_no_sense_lets_no_voter_start(places: ensemble.Places) -> None:

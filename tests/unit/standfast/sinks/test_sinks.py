@@ -166,7 +166,7 @@ def test_an_upgrade_that_fails_changes_nothing_and_is_tried_again(
         patch.setattr(schema, "FROM_VERSION_1", broken)
         old.open()
     reader = SqliteSink(Path(old.name), "collector", "kafka1", create=False)
-    with pytest.raises(UserError, match=r"version 1, this program's is 2: .* fab roll"):
+    with pytest.raises(UserError, match=r"version 1, this program's is 2: .* standfastctl roll"):
         reader.open()
     old.open()
     assert list(old.rows(FOUND)) == MARKED

@@ -420,7 +420,7 @@ def test_on_a_cluster_that_is_no_lab_somebody_has_to_say_yes(
         ("", {}, "--into: should be a file, or topic:NAME"),
         ("topic:", {}, "--into: should be a file, or topic:NAME"),
         ("topic:trades", {}, "would write trades into itself"),
-        ("topic:nope", {}, "--into: nope: no such topic; there are copies, others, trades; make"),
+        ("topic:nope", {}, "--into: nope: no such topic; there are copies, others, trades"),
         ("topic:__consumer_offsets", {}, "no such topic"),
         ("out", {"topic": "nope"}, "--topic: nope: no such topic; there are copies, others"),
         ("out", {"until": NOON}, "is not later than --since"),

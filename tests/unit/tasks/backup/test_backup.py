@@ -35,7 +35,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
 
     monkeypatch.setattr(connect, "begin", lambda _: of)
     monkeypatch.setattr(connect, "run", run)
-    monkeypatch.setattr(connect, "ROOT", tmp_path)
+    monkeypatch.setattr(backup, "PROJECT", tmp_path)
     monkeypatch.setattr(ensemble, "serving", lambda _: ["10.0.0.11:2181"])
     monkeypatch.setattr(tree, "read", lambda _: TREE)
     return of
@@ -85,7 +85,7 @@ def test_without_a_quorum_it_says_what_to_do(
     with pytest.raises(SystemExit) as ended:
         backup.main(str(tmp_path / "it.tar"), "")
     assert ended.value.code == 1
-    assert "fab last-stand kafka1" in capsys.readouterr().err
+    assert "standfastctl last-stand kafka1" in capsys.readouterr().err
     assert not list(tmp_path.glob("*it.tar*"))
 
 

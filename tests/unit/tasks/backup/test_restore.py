@@ -23,7 +23,7 @@ from tests.unit.verify_base import lab
 COPY = {"epoch": 3, "end": 9, "high": 9, "fault": "", "noted": 3, "topic_id": "an id"}
 BEFORE = {CLUSTER: {"id": "mine"}}
 LAB = lab()
-AGAIN = "fab restore FILE"
+AGAIN = "standfastctl restore FILE"
 
 
 class Machines:
@@ -119,7 +119,7 @@ def test_where_anything_is_left_nothing_is_done(
     machines.holding = {"kafka2": "log.1", "witness1": "snapshot.5"}
     said = refused(capsys)
     assert "still there on kafka2 and witness1, newer than any backup" in said
-    assert "fab last-stand kafka2" in said
+    assert "standfastctl last-stand kafka2" in said
     machines.holding, machines.silent = {}, "witness2"
     assert "what it holds is not known: witness2: does not answer" in refused(capsys)
     machines.silent, machines.serving, machines.nodes = "", True, dict(BEFORE)
@@ -155,7 +155,10 @@ def test_a_backup_of_another_cluster_is_refused(
 
 @pytest.mark.parametrize(
     ("has", "said"),
-    [("cluster.id=other", "are not of one cluster"), ("bare", "next: fab replace kafka3;")],
+    [
+        ("cluster.id=other", "are not of one cluster"),
+        ("bare", "next: standfastctl replace kafka3;"),
+    ],
 )
 def test_a_foreign_disk_or_a_bare_machine_is_refused_before_a_broker_is_stopped(
     has: str, said: str, machines: Machines, capsys: pytest.CaptureFixture[str]

@@ -73,7 +73,7 @@ def test_the_feed_warns_once_a_day_of_its_own_certificate(days, warnings, tmp_pa
         monkeypatch.setattr(time, "time", lambda later=later: now + later)
         watch.warn()
         assert len(said) == count
-    assert all(str(folder) in line and "fab identity" in line for line in said)
+    assert all(str(folder) in line and "standfastctl identity" in line for line in said)
 
 
 def test_a_running_feed_checks_its_certificate(tmp_path, monkeypatch):

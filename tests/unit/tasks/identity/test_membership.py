@@ -68,9 +68,9 @@ def test_machines_and_folder_know_their_cluster(cluster):
 def test_a_lost_authority_is_replaced_and_the_servers_keep_their_certificates(cluster):
     seen = SimpleNamespace(machines=deployed(cluster))
     shutil.rmtree(cluster.security.authority)
-    assert status.causes(cluster, seen)[0].do == "fab authority --lost"
+    assert status.causes(cluster, seen)[0].do == "standfastctl authority --lost"
     lost._prepare(cluster, seen)
-    assert status.causes(cluster, seen)[0].do == "fab authority --lost"
+    assert status.causes(cluster, seen)[0].do == "standfastctl authority --lost"
     signs, wanted = authority.load(cluster), of_machine(cluster, cluster.hosts["kafka1"])
     old = seen.machines["kafka1"].identities
     files = {one.name: {**old[one.name], **beside(one, signs.certificates)} for one in wanted}
@@ -184,7 +184,7 @@ def test_nothing_is_renewed_or_replaced_while_a_lost_authority_is_in_use(
         renew._renew(cluster, [], {}, None)
     with pytest.raises(SystemExit):
         succession._begin(cluster, None, "")
-    assert capsys.readouterr().err.count("next: fab authority --retire") == 2
+    assert capsys.readouterr().err.count("next: standfastctl authority --retire") == 2
 
 
 def test_another_clusters_machines_are_not_secured(cluster, capsys):

@@ -40,7 +40,7 @@ def test_each_machine_gets_its_own_verdict(
     assert said["kafka1"] == said["witness1"] == "delivered"
     assert said["kafka2"] == f"not delivered: exit 1: {redact.GONE}"
     assert "systemctl status" in said["kafka3"]
-    assert "make deploy, fab roll" in said["db1"]
+    assert "standfastctl deploy, standfastctl roll" in said["db1"]
     assert [line.split()[0] for line in logged["kafka2"]] == ["alarm", "over"]
 
 

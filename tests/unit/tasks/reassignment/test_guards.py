@@ -68,7 +68,7 @@ def test_a_host_is_drained_then_stopped_and_wiped_only_if_asked(world, clean):
 def test_the_ensemble_says_who_votes(world, capsys):
     assert not removed("kafka3")
     assert world.did == []
-    assert "next: fab move-voter" in capsys.readouterr().err
+    assert "next: standfastctl move-voter" in capsys.readouterr().err
 
 
 def test_nothing_is_stopped_if_nobody_says_who_votes_after_the_drain(world):

@@ -96,7 +96,7 @@ def test_another_host_that_is_destroyed_as_well_is_not_waited_for() -> None:
     found = stranded(copies={"kafka2": Copy(14, 9346)}, silent={"kafka1": AWAY, "kafka3": AWAY})
     refused = election(found)
     assert isinstance(refused, str)
-    assert "fab rescue --gone kafka3" in refused
+    assert "standfastctl rescue --gone kafka3" in refused
     assert isinstance(election(found, ["kafka3"]), Election)
 
 
@@ -222,7 +222,8 @@ def test_where_nobody_knows_of_more_the_ledger_is_named(read: dict[str, int]) ->
     known, said = cost(read=read)
     assert known is None
     assert said == (
-        f"{BEGIN}; nobody that could be asked knows of any. A feed's ledger does: fab audit"
+        f"{BEGIN}; nobody that could be asked knows of any. A feed's ledger does: "
+        "standfastctl audit"
     )
 
 
@@ -358,8 +359,8 @@ class FakeZooKeeper:
     ("waits", "then"),
     [
         (["kafka2", "witness1"], "switch the silent machines on; where that cannot be done soon: "
-         "fab last-stand kafka2"),
-        ([], "fab status"),
+         "standfastctl last-stand kafka2"),
+        ([], "standfastctl status"),
     ],
 )  # fmt: skip
 def test_without_a_quorum_the_next_step_is_another_command(

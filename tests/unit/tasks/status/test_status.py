@@ -102,7 +102,7 @@ def test_many_causes_do_not_push_the_hosts_off_the_screen() -> None:
     text = drawn(replace(shown, verdict=replace(shown.verdict, causes=many)))
     assert "cause 7" in text
     assert "cause 8" not in text
-    assert "and 12 more: fab status --json" in text
+    assert "and 12 more: standfastctl status --json" in text
 
 
 # --- cells ---

@@ -48,7 +48,7 @@ def test_who_goes_must_be_there_to_be_stopped(monkeypatch: pytest.MonkeyPatch) -
     found = replace(healthy(), unasked={"witness2": "no answer"})
     why, after = refused(monkeypatch, found)
     assert "witness2 does not answer over SSH (no answer)" in why
-    assert "fab replace witness2" in after
+    assert "standfastctl replace witness2" in after
 
 
 def test_nobody_comes_or_goes_while_a_voter_that_stays_is_ill(
@@ -75,7 +75,7 @@ def test_a_machine_with_a_broker_is_no_witness(monkeypatch: pytest.MonkeyPatch) 
     registry = Registry(brokers, found.registry.cluster_id, found.registry.controller)
     why, after = refused(monkeypatch, replace(found, registry=registry))
     assert "witness2 has a broker as well" in why
-    assert "fab remove witness2" in after
+    assert "standfastctl remove witness2" in after
 
 
 def test_a_broker_keeps_two_voters_that_it_knows(monkeypatch: pytest.MonkeyPatch) -> None:
