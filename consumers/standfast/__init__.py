@@ -4,4 +4,4 @@ The library is small: `from standfast.feed import Feed` sends records that must 
 All else are subcommands of `standfast` (see `standfast --help`).
 """
 
-__version__ = "0.1.0"
+__version__ = "1.0.0"
