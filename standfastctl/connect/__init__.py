@@ -4,7 +4,7 @@ Every command begins with `begin()`: it loads the inventory that INVENTORY names
 line what it acts on, and enters the lab's network where the hosts are a lab's.
 """
 
-from standfastctl.connect.inventory import VOTERS, WITHOUT, begin, cluster, die, moving
+from standfastctl.connect.inventory import VOTERS, WITHOUT, begin, cluster, moving
 from standfastctl.connect.servers import (
     admin,
     consumer,
@@ -28,6 +28,7 @@ from standfastctl.connect.ssh import (
     sudo_refused,
     way,
 )
+from standfastctl.errors import die
 from standfastctl.paths import PROJECT as ROOT
 
 __all__ = [

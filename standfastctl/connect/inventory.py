@@ -9,7 +9,6 @@ import sys
 from dataclasses import asdict, replace
 from functools import cache
 from pathlib import Path
-from typing import NoReturn
 
 from standfast import clients, textfile
 from standfastctl.cluster.inventory.load import load
@@ -18,7 +17,8 @@ from standfastctl.cluster.problems import InventoryError, no_such
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.identities import CLUSTER, operator
 from standfastctl.cluster.voters import between
-from standfastctl.connect import quick
+from standfastctl.connect import quick, ssh
+from standfastctl.errors import die
 from standfastctl.lab.machine import LabError, enter
 from standfastctl.paths import HOME
 
@@ -27,15 +27,6 @@ WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, 
 VOTERS = "STANDFAST_VOTERS"
 SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure`
 NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` last deployed
-
-
-def die(message: str, code: int = 1) -> NoReturn:
-    """Print `message` on stderr and exit. By convention `code` is 1 for a failure, and 2 for wrong
-    usage.
-    """
-    for line in message.splitlines():
-        print(f"standfast: {line}", file=sys.stderr)
-    sys.exit(code)
 
 
 @cache
@@ -138,9 +129,6 @@ def begin(doing: str) -> Cluster:
             enter(found.lab)
         except LabError as error:
             die(str(error))
-    if found.without:
-        from standfastctl.connect.ssh import answer  # late: connect.ssh imports this module
-
-        if there := answer(found, found.without):
-            die(f"{', '.join(there)} can be reached: --without is for a machine that is off")
+    if found.without and (there := ssh.answer(found, found.without)):
+        die(f"{', '.join(there)} can be reached: --without is for a machine that is off")
     return found

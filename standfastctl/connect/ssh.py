@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from standfast import deadlines
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import sshsettings
-from standfastctl.connect.inventory import die
+from standfastctl.errors import die
 
 if TYPE_CHECKING:
     from fabric import Connection, Result

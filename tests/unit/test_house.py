@@ -29,6 +29,8 @@ LONG = 300  # lines
 def may_import(importer: str, imported: str) -> bool:
     """Whether the page allows one module to import another, both by their dotted names."""
     package, other = importer.split(".")[0], imported.split(".")[0]
+    if other == "errors":
+        return package != "standfast"
     if package != other:
         return OTHERS[package].strip() == "all" or f"`{other}`" in OTHERS[package]
     here, there = (".".join(name.split(".")[:2]) for name in (importer, imported))

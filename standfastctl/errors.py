@@ -1,0 +1,111 @@
+"""The control node's errors, by cause, and the one way in which a command ends on them.
+
+The base is the hosts' `StandfastError(place, what)`; `exit_code` is 1, or 2 for wrong usage.
+RemoteError, RefusedError and ToolError are OSErrors too: `connect.each`, retries and users' checks
+catch OSError. Any other CommandError passes through those, which `Held` and `Stopped` rely on.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import NoReturn
+
+from standfast.errors import StandfastError
+
+__all__ = [
+    "CommandError", "RefusedError", "RemoteError", "StandfastError", "ToolError", "Unreachable",
+    "die", "ending",
+]  # fmt: skip
+INTERRUPTED = 130
+
+
+class CommandError(StandfastError):
+    """An error whose message is complete. `next` is its own next step, "" for none; None leaves
+    that to `ending`.
+    """
+
+    next: str | None = None
+
+    def __init__(self, message: str) -> None:
+        Exception.__init__(self, message)
+        self.place, self.what = "", message
+
+    def __str__(self) -> str:
+        return self.what
+
+
+class RemoteError(CommandError, OSError):
+    """A machine or a server failed at a request, or did not get ready in time."""
+
+
+class Unreachable(RemoteError):
+    """SSH to a machine failed or timed out. A command that was sent may have run."""
+
+
+class RefusedError(CommandError, OSError):
+    """A precondition does not hold, so the command does not go on."""
+
+
+class ToolError(CommandError, OSError):
+    """A program that the control node runs is missing, or failed."""
+
+
+def die(message: str, code: int = 1) -> NoReturn:
+    """Print `message` on stderr and exit: with 1 for a failure, 2 for wrong usage."""
+    for line in message.splitlines():
+        print(f"standfast: {line}", file=sys.stderr)
+    sys.exit(code)
+
+
+@contextmanager
+def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
+    """End `command` with a message and an exit code on an error, Ctrl-C or a closed stdout.
+
+    `again` is the command line that resumes it. `closed` is the exit code if stdout's reader has
+    gone. An error's notes (`add_note`) say what it leaves behind. The innermost ending decides.
+    """
+    try:
+        try:
+            yield
+        except SystemExit as end:
+            if not end.code:
+                sys.stdout.flush()
+            raise
+        sys.stdout.flush()
+    except (StandfastError, OSError, KeyboardInterrupt) as error:
+        gone = isinstance(error, BrokenPipeError) and _reader_gone()
+        try:
+            sys.stdout.flush()
+        except OSError:  # Python's own flush at exit would fail too, and exit with 120
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        if gone:
+            sys.exit(closed)
+        what, code = _explained(error)
+        what = "; ".join([what, *getattr(error, "__notes__", ())])
+        then = error.next if isinstance(error, CommandError) else None
+        if then is None and again and code != 2:
+            then = f"{again} goes on from here"
+        die(f"{command}: {what}" + (f"\nnext: {then}" if then else ""), code)
+
+
+def _explained(error: BaseException) -> tuple[str, int]:
+    if isinstance(error, StandfastError):
+        return str(error), error.exit_code
+    if isinstance(error, OSError) and error.strerror:
+        place = f"{error.filename}: " if error.filename else ""
+        return f"system error on the control node: {place}{error.strerror}", 1
+    return ("interrupted", INTERRUPTED) if isinstance(error, KeyboardInterrupt) else (str(error), 1)
+
+
+def _reader_gone() -> bool:
+    """Whether stdout is a pipe without a reader. A socket raises BrokenPipeError too."""
+    poll = select.poll()
+    try:
+        poll.register(sys.stdout, 0)
+    except (OSError, TypeError, ValueError):  # it is no file
+        return False
+    return bool(poll.poll(0))
