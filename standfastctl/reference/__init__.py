@@ -1,0 +1,1 @@
+"""Generates the reference pages, the dashboards and the inventory's schema."""

@@ -1,0 +1,157 @@
+# The description of every inventory key, by its class in the model, in the order of docs/inventory.md.
+# Types, ranges and literal defaults come from the model. End with "Default: …" for one that it cannot state.
+# After a change: python -m standfastctl.reference
+
+Inventory:
+  name: "The cluster's name: up to 31 lower-case letters, digits and hyphens. It cannot be changed later."
+  ssh: How the control node logs in to the machines.
+  promise: Retention and data volume, from which the brokers' retention and the disk check follow.
+  hosts: The machines that run a broker and the consumers, by host name; at least three.
+  witnesses: Machines that run only a ZooKeeper voter, by host name. The number of all voters must be odd.
+  kafka: The brokers' heap, release and settings.
+  zookeeper: The voters' heap, release and settings.
+  ports: TCP ports, the same on every machine.
+  topics: The topics, by name. Standfast creates them, and never shrinks or deletes one.
+  sinks: The databases that collectors write to, by name.
+  consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script.
+  feed: The producer of `standfast feed`, which collectors also use for dead letters.
+  security: Turns on mutual TLS and ACLs. Outside a lab, leaving it out needs an entry under `accept_risk`.
+  applications: Your clients on other machines, by name. Needs `security`.
+  firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
+  alert: Where the machines send alarms. Without it they reach only the journal and `standfastctl status`.
+  metrics: Options of the metrics that every machine exports.
+  monitors: Machines on which Standfast installs Prometheus, Alertmanager and the status page, by host name.
+  accept_risk: The unsafe values that you accept, each with a reason. An entry that is not needed is an error.
+  lab: "Lab only: the lab's name. Its machines run on this computer, and commands change them without asking."
+  hardened: "Lab only: the host that gets a restrictive umask, a noexec /tmp and sshd on another port."
+  databases: "Lab only: machines on which Standfast installs PostgreSQL, by host name."
+
+Ssh:
+  user: The login user, who needs sudo without a password.
+  port: "The port of sshd. Default: ssh_config's, or 22."
+  config: "An ssh_config for other names, keys or jump hosts. Default: `~/.ssh/config`."
+  known_hosts: "The machines' host keys; an unknown key is refused. Default: `~/.ssh/known_hosts`."
+
+Promise:
+  retention_days: How long a record stays readable. Less than 7 needs `accept_risk`.
+  outage_days: The longest outage to allow for; it is added to the retention. 0 needs `accept_risk`.
+  bytes_per_day: The daily volume of all topics together, as one replica stores it.
+  disk: The size of the file system under `/var/lib/kafka` on each host; the promised data must fit into 80% of it.
+
+Host:
+  address: The address at which the other machines and clients reach it.
+  broker_id: Kafka's `broker.id`; unique, and kept when the machine is replaced.
+  zookeeper_id: The voter's `myid`, unique among hosts and witnesses. Without it the host runs no voter.
+  rack: Kafka's `broker.rack`; set it on every host or on none.
+  disk: "The size of this host's Kafka file system. Default: `promise.disk`."
+  fence: &fence A command that powers the machine off and exits 0 only once it is off. `last-stand` and `replace` run it on the control node.
+
+Witness:
+  address: &address The address at which the other machines reach it.
+  zookeeper_id: The voter's `myid`, unique among hosts and witnesses.
+  disk: &disk "Lab only: the size of its disk image."
+  fence: *fence
+
+Database:
+  address: *address
+  disk: *disk
+
+Server:
+  heap: The JVM's heap, such as `512M` or `4G`.
+  archive: An archive under `build/dist/`, which Standfast builds from pinned jars, or an Apache tarball.
+  checksum: The archive's SHA-512 or SHA-256; required for one outside `build/dist/`.
+  settings: Overrides of the server's properties, under their full names.
+
+Ports:
+  kafka: The brokers' listener for clients and replication.
+  kafka_passwords: The brokers' SASL_SSL listener, open only if an application has a password.
+  zookeeper: ZooKeeper's client port.
+  zookeeper_peer: ZooKeeper's quorum port.
+  zookeeper_election: ZooKeeper's leader election port.
+  metrics: All metrics of a machine, for Prometheus.
+  kafka_agent: The broker's JMX agent, on loopback.
+  zookeeper_agent: The voter's JMX agent, on loopback.
+
+Topic:
+  partitions: The number of partitions.
+  replication: The replication factor, at most the number of hosts. 2 needs `accept_risk`, and 1 is refused.
+  settings: Overrides of Kafka's topic configuration.
+
+SqliteSink:
+  kind: A file on each host, with the records that this host's collector read. Outside a lab it needs `accept_risk`.
+
+PostgresqlSink:
+  kind: A PostgreSQL that you run.
+  host: The server's name or address, or several separated by commas, of which one accepts writes.
+  port: The server's port.
+  database: The database's name.
+  user: The login role, which owns the database.
+  password_file: A file on the control node that holds only the password.
+  decrypt: &decrypt A command that gets the path of an encrypted `password_file` as its last argument, and prints the password.
+  sslmode: "libpq's `sslmode`; the two `verify-` modes need `authority`, and the others refuse it. Default: `verify-full` with `authority`, else `prefer`."
+  authority: A PEM file with the CA that signed the server's certificate.
+
+Collector:
+  topics: &topics The topics that it reads.
+  sink: The entry of `sinks` that it writes to.
+  dead_letter: The topic for records that the sink rejects.
+  settings: Overrides of the consumer's librdkafka settings.
+
+Script:
+  command: The command, run in the folder that holds its `files`.
+  topics: *topics
+  writes: The topics that it may write to.
+  files: Text files inside the project folder, copied into one folder on each host.
+  requirements: A pip requirements file inside the project folder, with a hash for every package.
+  watchdog: Restart it when it stops reporting progress through `standfast.supervision`.
+  settings: Overrides of the librdkafka settings in the file that `STANDFAST_CONSUMER` names.
+  quota: &quota Its limits on each broker, in a cluster with `security`.
+
+Quota:
+  writes: "Bytes per second that it may produce; at least 1MB. Default: `10MB`."
+  reads: "Bytes per second that it may fetch; at least 1MB. Default: `50MB`."
+  requests: "Kafka's `request_percentage`: percent of one broker thread's time. Default: `200`."
+
+Feed:
+  settings: Overrides of the producer's librdkafka settings.
+
+Security:
+  authority: The folder on the control node that holds the cluster's CAs. The first deploy creates it; keep a secret copy.
+  passphrase: "A command that prints the passphrase of the CAs' keys. Default: the file `passphrase` in that folder."
+  sign: A command that reads a certificate request and prints the certificate, for a CA whose key you do not hold.
+  revoked: Certificate names of applications that are denied everything, such as `feed` or `feed.2`.
+  native_crypto: Let the servers encrypt with the Amazon Corretto Crypto Provider, which takes less CPU than Java's own code.
+
+Application:
+  reads: The topics that it may read. It needs `reads`, `writes` or both.
+  writes: The topics that it may write to.
+  group: "The consumer group that it may join. Default: its name."
+  transactional: The prefix of its transactional ids, if it uses transactions.
+  quota: *quota
+  password_file: A file with its password, if it logs in by SCRAM instead of a certificate.
+  decrypt: *decrypt
+
+Firewall:
+  controllers: The networks or addresses of control nodes and jump hosts, which may reach SSH, Kafka, ZooKeeper and the metrics.
+  clients: The networks or addresses that may reach Kafka.
+  monitoring: The networks or addresses that may reach the metrics, and a monitor's page and Prometheus.
+  ssh_ports: "The ports on which sshd listens. Default: `ssh.port`, or 22."
+  also: Other ports to open, such as `9100` or `161/udp`, each with its list of networks.
+
+Alert:
+  command: A command with an absolute path, present on every machine, that gets each alarm. Set this or `webhook`.
+  webhook: The URL to which each alarm is posted as JSON; it may contain `USER:PASSWORD@`.
+  proxy: An `http://` proxy for the webhook; a command gets it as `http_proxy` and `https_proxy`.
+
+Metrics:
+  jmx: Export Kafka's and ZooKeeper's own metrics through Prometheus' JMX agent.
+  runbook: "The URL of runbook.md that Prometheus' alerts link to. Default: the first monitor's copy."
+
+Monitor:
+  address: *address
+  days: How many days Prometheus keeps metrics.
+  alertmanager: Your own alertmanager.yml, in place of the one that routes to `alert`.
+
+AcceptRisk:
+  setting: The value's path in the inventory, such as `promise.retention_days`.
+  reason: Why you accept the risk, in at least 10 characters.
