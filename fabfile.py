@@ -1,9 +1,15 @@
-"""`fab` in a checkout runs the tasks of `standfastctl`: `fab --list`."""
+"""`fab` in a checkout runs the commands of `standfastctl`: `fab --list`."""
 
-from invoke import Collection
+from fabric.main import program
+from invoke import Collection, ParseError
 
 from standfastctl import commands
-from standfastctl.tasks import arguments
+from standfastctl.cli import arguments
+from standfastctl.errors import die
 
 namespace = Collection.from_module(commands)
-arguments.check(namespace)
+if hasattr(program, "core"):  # it is `fab` that loads this file
+    try:
+        arguments.check_fab(program)
+    except ParseError as error:
+        die(str(error), code=2)

@@ -1,163 +1,281 @@
-"""The tasks of every day: `fab --list`. INVENTORY names the cluster (default: the lab).
+"""The commands of `standfastctl` and `fab`, as Fabric tasks. Their texts are the help.
 
-Over 300 lines: fab reads all tasks from this one file. It holds their options, and no logic.
+Over 300 lines: it is the list of all commands and their options, and holds no logic.
+
+A short flag is the first free letter of its option, in the order of the parameters. So a new option
+goes last, or it may take the letter of an older one.
 """
 
 from __future__ import annotations
 
+import inspect
+import os
 import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import wraps
+from pathlib import Path
 
-from fabric import Connection, task
+from fabric import Task
+from invoke import Context
 
-from standfastctl.tasks import interruptible
-
-# Help for --without. tasks/arguments.py reads the option, and puts it in the environment.
-WITHOUT = {"without": "machines that are down for days, and left out: --without=kafka2,kafka3"}
-
-
-@task(help={"json": "print one JSON object in place of the table", **WITHOUT})
-def plan(_: Connection, json: bool = False, without: str = "") -> None:
-    """What a deploy and a roll would do. Ends with 0: nothing, 2: something, 1: an error."""
-    from standfastctl.tasks.plan import plan
-
-    sys.exit(plan.main(as_json=json))
+from standfastctl.errors import die, ending
 
 
-@task(
-    help={
-        "only": "hosts and services, with commas between: kafka1 or kafka,zookeeper",
-        "yes": "do not ask",
-        "wait": "seconds that a process may take to be healthy again (default: 180)",
-        **WITHOUT,
-    }
-)
-def roll(
-    _: Connection, only: str = "", yes: bool = False, wait: int = 180, without: str = ""
-) -> None:
-    """Make live what is staged, a host at a time. Any doubt stops it; run again, it goes on."""
-    from standfastctl.tasks.roll import roll
+class Group(StrEnum):
+    """The sections of the help."""
 
-    sys.exit(roll.main(only=only, yes=yes, wait=wait))
+    SET_UP = "Set up"
+    EVERY_DAY = "Every day"
+    MACHINES = "Machines"
+    SECURITY = "Security"
+    RECOVERY = "Recovery"
 
 
-@task(help={"yes": "do not ask before what was put aside is removed", **WITHOUT})
-def prune(_: Connection, yes: bool = False, without: str = "") -> None:
-    """Remove what piles up on the machines: old sets and archives, damaged data, copies."""
-    from standfastctl.tasks.roll import prune
+@dataclass(frozen=True)
+class Command:
+    """A task, and what the command line must know of it. `exits` explains its exit codes."""
 
-    sys.exit(prune.main(yes))
+    task: Task
+    group: Group
+    exits: Mapping[int, str]
+    needs_inventory: bool
 
 
-MACHINES = {
-    "host": "a host or a witness, or all",
-    "yes": "do not ask",
-    "wait": "seconds until a machine is back, and each of its processes well (default: 600)",
-    **WITHOUT,
+COMMANDS: dict[str, Command] = {}
+# The help of the options that mean the same in most commands.
+SHARED = {
+    "yes": "do not ask for confirmation",
+    "json": "print JSON",
+    "without": "leave out machines that are down for days: --without=kafka2,kafka3",
+    "wait": "how long a service may take to become healthy (default: 180)",
+    "dry": "show what would be done, and change nothing",
+}
+SINCE = "start time: 2026-11-24T02:00, or an age such as 30m, 2h, 3d"
+RATE = "replication throttle for each broker, in bytes per second (default: 32MB)"
+RECORDS = {
+    "collector": "only this collector",
+    "topic": "only this topic",
+    "since": f"{SINCE}; a minute before it is included",
+    "until": "end time, in the same form",
+}
+MACHINE = {
+    "host": "a host, a witness, or all",
+    "wait": "how long a machine and its services may take to come back (default: 600)",
 }
 
 
-@task(positional=["host"], help=MACHINES)
-def reboot(_: Connection, host: str, yes: bool = False, wait: int = 600, without: str = "") -> None:
-    """Reboot machines, one at a time. Any doubt stops it; run again, it goes on."""
-    from standfastctl.tasks.maintenance import machines
+def command(
+    group: Group,
+    options: Mapping[str, str] | None = None,
+    exits: Mapping[int, str] | None = None,
+    needs_inventory: bool = True,
+    closed: int = 1,
+) -> Callable[[Callable[..., int]], Task]:
+    """Declare a command, whose function returns the exit code. `options` is the help by parameter.
+    `closed` is the exit code if the reader of its output has gone.
+    """
 
-    sys.exit(machines.reboot(host, yes, wait))
+    def declare(body: Callable[..., int]) -> Task:
+        name = body.__name__.replace("_", "-")
+
+        @wraps(body)
+        def run(context: Context, **given: object) -> None:
+            if sys.stdin is None:  # it was closed: nobody can be asked
+                sys.stdin = Path(os.devnull).open(encoding="utf-8")  # noqa: SIM115
+            # The environment carries --without to the inventory's loader and to child processes.
+            # A command without that option acts on all machines.
+            if "without" not in parameters:
+                os.environ.pop("WITHOUT", None)
+            elif given.get("without"):
+                os.environ["WITHOUT"] = str(given["without"])
+            with ending(name, closed=closed):
+                sys.exit(body(context, **given))
+
+        parameters = list(inspect.signature(body).parameters)[1:]
+        texts = {**SHARED, **(options or {})}
+        task = Task(run, name=name, help={key: texts[key] for key in parameters})
+        COMMANDS[name] = Command(task, group, exits or {}, needs_inventory)
+        return task
+
+    return declare
 
 
-@task(positional=["host"], help=MACHINES)
-def patch(_: Connection, host: str, yes: bool = False, wait: int = 600, without: str = "") -> None:
-    """Install Debian's packages, and reboot or restart what uses old ones, a machine at a time."""
-    from standfastctl.tasks.maintenance import machines
-
-    sys.exit(machines.patch(host, yes, wait))
-
-
-@task(
-    help={
-        "json": "print one JSON object in place of the screen",
-        "watch": "look again every two seconds, until Ctrl-C",
-        "wait": "seconds at most to wait for slow answers (default: 120)",
-    }
+@command(
+    Group.SET_UP,
+    {
+        "dir": "the project folder; it is created if it does not exist",
+        "hosts": "three or more: kafka1=10.0.0.11,kafka2=10.0.0.12,… or addresses alone",
+        "witnesses": "none or two, in the same form",
+        "user": "the SSH user, who needs sudo without a password (default: as ssh would choose)",
+        "ssh_config": "an SSH client configuration to use in place of ~/.ssh/config",
+    },
+    needs_inventory=False,
 )
-def status(_: Connection, json: bool = False, watch: bool = False, wait: float = 120.0) -> None:
-    """How the cluster is, and what to do next. Ends with 0: full, 1: anything else."""
+def init(
+    _: Context, dir: str, hosts: str = "", witnesses: str = "", user: str = "", ssh_config: str = ""
+) -> int:
+    """Create a project folder with an inventory.
+
+    Writes `inventory/production.yml`, a `.gitignore`, an example consumer and an example check.
+    With `--hosts` the inventory needs no editing. It overwrites nothing, and contacts no machine.
+    """
+    from standfastctl.tasks import init
+
+    return init.main(Path(dir), hosts, witnesses, user, ssh_config)
+
+
+@command(
+    Group.SET_UP,
+    {"down": "remove the lab, and all that it holds"},
+    {
+        0: "no record is missing",
+        1: "a record is missing, or the demo failed",
+        3: "no record is missing, but a failover was slower than its target",
+    },
+    needs_inventory=False,
+)
+def demo(_: Context, down: bool = False) -> int:
+    """Run a cluster on this machine, break it, and show that no record is lost.
+
+    Builds a lab, deploys to it, and kills processes and hosts under a stream of records. It needs
+    root. The lab stays up afterwards.
+    """
+    from standfastctl.drills import demo
+
+    return demo.main(["--down"] if down else [])
+
+
+@command(Group.SET_UP, exits={0: "the machines are ready", 1: "a check failed"})
+def preflight(_: Context, json: bool = False, without: str = "") -> int:
+    """Check that the machines are ready for a deploy.
+
+    Checks SSH, sudo, the operating system, memory, disks, clocks, ports and the sinks' databases.
+    It changes nothing, and is safe on a running cluster.
+    """
+    from standfastctl.verify import preflight
+
+    return preflight.run(json)
+
+
+@command(
+    Group.SET_UP,
+    {
+        "verbose": "print pyinfra's whole output",
+        "allow": "consent to changes that delete records or shut out a live peer, by the names "
+        "that the refusal gives: --allow=retention:trades",
+    },
+    {0: "deployed, or nothing to change", 1: "refused, declined or failed"},
+)
+def deploy(
+    _: Context, yes: bool = False, verbose: bool = False, without: str = "", allow: str = ""
+) -> int:
+    """Install and configure the cluster; never restarts a running server.
+
+    Starts what is not running. A change to a running service is only staged: `standfastctl roll`
+    applies it. Unless the cluster is a lab, it shows what it would change and asks first. It is
+    safe to run again.
+    """
+    from standfastctl.tasks import deploy
+
+    return deploy.main(yes, verbose, allow)
+
+
+@command(
+    Group.SET_UP,
+    {"k": "run only the checks that match, as pytest's -k"},
+    {0: "every check passed", 1: "a check failed, or could not be run"},
+)
+def verify(_: Context, k: str = "", json: bool = False, without: str = "") -> int:
+    """Check that the cluster is healthy and matches the inventory.
+
+    Runs Standfast's checks and your own, from `checks/` beside the inventory. It writes only to the
+    canary topic, and is safe on production at any time.
+    """
+    from standfastctl.verify import __main__ as verify
+
+    return verify.run(k, json)
+
+
+@command(Group.SET_UP, {"shell": "bash, zsh or fish"}, needs_inventory=False)
+def completion(_: Context, shell: str) -> int:
+    """Print the tab completion script for a shell.
+
+    For bash or zsh, add `source <(standfastctl completion bash)` to its startup file, with the
+    shell's name. For fish, save the output as `~/.config/fish/completions/standfastctl.fish`.
+    """
+    from invoke.completion.complete import print_completion_script
+
+    if shell not in ("bash", "zsh", "fish"):
+        die(f"completion: {shell}: choose bash, zsh or fish", code=2)
+    print_completion_script(shell, ["standfastctl"])
+    return 0
+
+
+@command(
+    Group.EVERY_DAY,
+    {
+        "watch": "refresh every two seconds, until Ctrl-C",
+        "wait": "how long to wait for slow answers (default: 120)",
+    },
+    {0: "the state is full", 1: "any other state, or not everything could be checked"},
+)
+def status(_: Context, json: bool = False, watch: bool = False, wait: float = 120.0) -> int:
+    """Show the cluster's state, and what to do next.
+
+    The state is full, degraded, last stand or down. It changes nothing.
+    """
     from standfastctl.tasks.status import status
 
-    sys.exit(status.main(as_json=json, watch=watch, wait=wait))
+    return status.main(as_json=json, watch=watch, wait=wait)
 
 
-SINCE = "from when on: 2026-11-24T02:00, or 30m, 2h, 3d ago"
-
-
-@task(
-    help={
-        "since": f"{SINCE} (default: 1d)",
-        "into": "the file (default: build/CLUSTER.html)",
-        "serve": "write no file: serve it live to this machine's browser, until Ctrl-C",
-    }
+@command(
+    Group.EVERY_DAY,
+    exits={
+        0: "nothing to do",
+        1: "a change is refused, or not everything could be checked",
+        2: "there are changes",
+    },
 )
-def page(_: Connection, since: str = "1d", into: str = "", serve: bool = False) -> None:
-    """The ladder, the machines, the stream and what happened, as one HTML file."""
-    from standfastctl.tasks.monitoring import page
+def plan(_: Context, json: bool = False, without: str = "") -> int:
+    """Show what a deploy and a roll would change.
 
-    with interruptible("page"):
-        sys.exit(page.serve() if serve else page.main(since, into))
+    Compares the inventory with the running cluster. It changes nothing.
+    """
+    from standfastctl.tasks.plan import plan
 
-
-@task(help={"since": f"{SINCE} (default: 2h)", "json": "print one JSON object"})
-def timeline(_: Connection, since: str = "2h", json: bool = False) -> None:
-    """What happened, on all machines in one list. Ends with 1 where one could not be read."""
-    from standfastctl.tasks.monitoring import timeline
-
-    with interruptible("timeline"):
-        sys.exit(timeline.main(since, json))
+    return plan.main(as_json=json)
 
 
-@task(help={"since": f"{SINCE} (default: 1d)", "into": "the file (default: in build/)"})
-def support(_: Connection, since: str = "1d", into: str = "") -> None:
-    """One archive of status, timeline, journals and settings, with the secrets taken out."""
-    from standfastctl.tasks.monitoring import support
+@command(
+    Group.EVERY_DAY,
+    {"only": "only these hosts or services: --only=kafka1 or --only=kafka,zookeeper"},
+    {0: "everything is live", 1: "the roll stopped"},
+)
+def roll(_: Context, only: str = "", yes: bool = False, wait: int = 180, without: str = "") -> int:
+    """Apply staged changes with a rolling restart.
 
-    with interruptible("support"):
-        sys.exit(support.main(since, into))
+    Takes one service at a time, and checks the cluster's health before and after each. It stops at
+    the first failed check. Run it again to resume.
+    """
+    from standfastctl.tasks.roll import roll
 
-
-@task(name="test-alarm")
-def test_alarm(_: Connection) -> None:
-    """Send a test alarm from every machine, and show whether each was delivered."""
-    from standfastctl.tasks.monitoring import send_test
-
-    with interruptible("test-alarm"):
-        sys.exit(send_test.main())
+    return roll.main(only=only, yes=yes, wait=wait)
 
 
-@task(name="scrape-config", help={"rules": "print the file of alert rules instead"})
-def scrape_config(_: Connection, rules: bool = False) -> None:
-    """Print what a Prometheus of your own needs for this cluster."""
-    from standfastctl.tasks.monitoring import scrape_config
-
-    with interruptible("scrape-config"):
-        sys.exit(scrape_config.main(rules))
-
-
-WHICH = {
-    "collector": "this one alone",
-    "topic": "this one alone",
-    "since": "what the log stored since: 2026-11-24T02:00, or 2h, 3d ago (and a minute before)",
-    "until": "and until then",
-    **WITHOUT,
-}
-
-
-@task(
-    help={
-        **WHICH,
-        "ledger": "a feed's ledger: each record it has acknowledged must be in the log",
-        "json": "print one JSON object in place of the table",
-    }
+@command(
+    Group.EVERY_DAY,
+    {**RECORDS, "ledger": "a feed's ledger: every record that it acknowledged must be in the log"},
+    {
+        0: "every record is in the sinks",
+        1: "records are missing, or not everything could be read",
+        3: "only dead letters are missing",
+    },
 )
 def audit(
-    _: Connection,
+    _: Context,
     collector: str = "",
     topic: str = "",
     since: str = "",
@@ -165,26 +283,297 @@ def audit(
     ledger: str = "",
     json: bool = False,
     without: str = "",
-) -> None:
-    """Is each record of the log in the sinks? Ends with 0: all, 3: all but dead letters, 1: not,
-    or not everything could be read.
+) -> int:
+    """Check that every record in Kafka is in the sinks.
+
+    It changes nothing but its own metrics. `standfastctl refill` copies what is missing.
     """
     from standfastctl.tasks.audit import audit
 
-    sys.exit(audit.main(collector, topic, since, until, ledger, json))
+    return audit.main(collector, topic, since, until, ledger, json)
 
 
-@task(
-    help={
-        **WHICH,
-        "into": "replay that time of --topic, whatever the sinks hold: --into=FILE, or topic:NAME",
-        "dead-letters": "bring back what the sinks would not take, once the cause is mended",
-        "rate": "records a second at most: --rate=1000",
-        "yes": "do not ask",
-    }
+@command(
+    Group.EVERY_DAY,
+    {"since": f"{SINCE} (default: 2h)"},
+    {0: "every machine was read", 1: "a machine could not be read"},
+    closed=0,
+)
+def timeline(_: Context, since: str = "2h", json: bool = False) -> int:
+    """List recent events from all machines, in order."""
+    from standfastctl.tasks.monitoring import timeline
+
+    return timeline.main(since, json)
+
+
+@command(
+    Group.EVERY_DAY,
+    {
+        "since": f"{SINCE} (default: 1d)",
+        "into": "the file to write (default: build/CLUSTER.html)",
+        "serve": "serve a live page to this machine's browser instead, until Ctrl-C",
+    },
+    closed=0,
+)
+def page(_: Context, since: str = "1d", into: str = "", serve: bool = False) -> int:
+    """Write the cluster's status page as one HTML file."""
+    from standfastctl.tasks.monitoring import page
+
+    return page.serve() if serve else page.main(since, into)
+
+
+@command(Group.EVERY_DAY, exits={0: "every alarm was delivered", 1: "an alarm was not"}, closed=0)
+def test_alarm(_: Context) -> int:
+    """Send a test alarm from every machine, and check its delivery."""
+    from standfastctl.tasks.monitoring import send_test
+
+    return send_test.main()
+
+
+@command(Group.EVERY_DAY, {"rules": "print the alert rules instead"}, closed=0)
+def scrape_config(_: Context, rules: bool = False) -> int:
+    """Print the scrape configuration for your own Prometheus."""
+    from standfastctl.tasks.monitoring import scrape_config
+
+    return scrape_config.main(rules)
+
+
+@command(
+    Group.EVERY_DAY,
+    {"since": f"{SINCE} (default: 1d)", "into": "the file to write (default: in build/)"},
+    closed=0,
+)
+def support(_: Context, since: str = "1d", into: str = "") -> int:
+    """Write a support bundle: status, timeline, journals and settings.
+
+    Secrets are removed, and it holds no record of the stream.
+    """
+    from standfastctl.tasks.monitoring import support
+
+    return support.main(since, into)
+
+
+@command(Group.MACHINES, MACHINE)
+def reboot(_: Context, host: str, yes: bool = False, wait: int = 600, without: str = "") -> int:
+    """Reboot machines, one at a time.
+
+    It makes the health checks of a roll, and stops at the first that fails. Run it again to resume.
+    """
+    from standfastctl.tasks.maintenance import machines
+
+    return machines.reboot(host, yes, wait)
+
+
+@command(Group.MACHINES, MACHINE)
+def patch(_: Context, host: str, yes: bool = False, wait: int = 600, without: str = "") -> int:
+    """Install Debian's updates, one machine at a time.
+
+    Reboots a machine, or restarts its services, where an update requires it. It makes the health
+    checks of a roll. Run it again to resume.
+    """
+    from standfastctl.tasks.maintenance import machines
+
+    return machines.patch(host, yes, wait)
+
+
+@command(Group.MACHINES, {"host": "the new host's name in the inventory", "rate": RATE})
+def add(
+    _: Context,
+    host: str,
+    dry: bool = False,
+    rate: str = "32MB",
+    yes: bool = False,
+    without: str = "",
+) -> int:
+    """Add a broker, and move an even share of the replicas to it.
+
+    Add the host to the inventory first. Run it again to resume.
+    """
+    from standfastctl.tasks.reassignment import add
+
+    return add.main(host, dry, rate, yes)
+
+
+@command(
+    Group.MACHINES,
+    {
+        "host": "the host to remove",
+        "clean": "also delete what Standfast put on it, its data included",
+        "rate": RATE,
+    },
+)
+def remove(
+    _: Context,
+    host: str,
+    clean: bool = False,
+    dry: bool = False,
+    rate: str = "32MB",
+    yes: bool = False,
+) -> int:
+    """Move a broker's replicas to the others, then stop it.
+
+    Run it again to resume.
+    """
+    from standfastctl.tasks.reassignment import remove
+
+    return remove.main(host, clean, dry, rate, yes)
+
+
+@command(
+    Group.MACHINES,
+    {
+        "host": "its name in the inventory, or several with commas",
+        "off": "confirm that the old machine is switched off, and will stay off",
+        "key": "the new machine's SSH host key, as its console shows it: --key=SHA256:…,SHA256:…",
+        "discard": "let partitions that had all their replicas on these machines start empty",
+        "rate": RATE,
+        "yes": "do not ask before running the inventory's fence command",
+    },
+)
+def replace(
+    _: Context,
+    host: str,
+    off: bool = False,
+    key: str = "",
+    rate: str = "32MB",
+    yes: bool = False,
+    discard: bool = False,
+    without: str = "",
+) -> int:
+    """Replace dead machines with new ones.
+
+    A new machine must be running and bare. It takes the old one's name and ids. Run it again to
+    resume.
+    """
+    from standfastctl.tasks.replace import replace
+
+    return replace.main(host, off, key, rate, yes, discard)
+
+
+@command(Group.MACHINES)
+def move_voter(_: Context, dry: bool = False, yes: bool = False) -> int:
+    """Change ZooKeeper's voters to those of the inventory, one at a time.
+
+    Each step is a deploy and a roll. Run it again to resume.
+    """
+    from standfastctl.tasks.voters import move
+
+    return move.main(dry, yes)
+
+
+@command(Group.MACHINES, {"yes": "do not ask before deleting data that was put aside"})
+def prune(_: Context, yes: bool = False, without: str = "") -> int:
+    """Free disk space: delete old sets, old archives and data that was put aside."""
+    from standfastctl.tasks.roll import prune
+
+    return prune.main(yes)
+
+
+@command(
+    Group.SECURITY,
+    exits={
+        0: "all are in use, and valid for more than 30 days",
+        1: "one has expired, or could not be read",
+        2: "one expires within 30 days, or a server presents an older one",
+    },
+)
+def certs(_: Context, json: bool = False, without: str = "") -> int:
+    """List every certificate, and when it expires."""
+    from standfastctl.tasks.identity import certs
+
+    return certs.main(as_json=json)
+
+
+@command(
+    Group.SECURITY,
+    {"identity": "only this one, as `standfastctl certs` names it (default: all)"},
+    {0: "every server presents its new certificate", 1: "one does not, or was not reached"},
+)
+def renew(_: Context, identity: str = "all", without: str = "") -> int:
+    """Issue new certificates, and make the servers load them.
+
+    It needs only SSH, so it works after all certificates have expired.
+    """
+    from standfastctl.tasks.identity import renew
+
+    return renew.main(identity)
+
+
+@command(
+    Group.SECURITY,
+    {
+        "name": "feed, or one of the inventory's applications",
+        "installed": "record that the application runs with its newest certificate",
+    },
+)
+def identity(_: Context, name: str, installed: bool = False) -> int:
+    """Create or renew an application's key and certificate.
+
+    Prints the folder to copy to the application's machine.
+    """
+    from standfastctl.tasks.identity import identity
+
+    return identity.main(name, installed)
+
+
+@command(
+    Group.SECURITY,
+    {
+        "retire": "the second step: stop trusting the old authorities",
+        "lost": "take the first step although no copy of the authority folder is left",
+    },
+)
+def authority(
+    _: Context, retire: bool = False, yes: bool = False, lost: bool = False, without: str = ""
+) -> int:
+    """Rotate the certificate authorities, without a restart.
+
+    The first step makes the cluster trust the old and the new ones. Copy the applications' new
+    certificates to their machines, then run it with `--retire`. Run either step again to resume.
+    """
+    from standfastctl.tasks.identity import succession
+
+    return succession.main(retire, yes, lost)
+
+
+@command(
+    Group.SECURITY,
+    {
+        "close": "finish: close the plaintext port, once no client uses it",
+        "back": "go back to plaintext; impossible after --close",
+        "dry": "show the current stage, and change nothing",
+    },
+)
+def secure(
+    _: Context,
+    close: bool = False,
+    back: bool = False,
+    dry: bool = False,
+    yes: bool = False,
+    wait: int = 180,
+) -> int:
+    """Move a running cluster from plaintext to TLS.
+
+    Each stage is a deploy and a roll. It pauses at the stage at which applications can move to TLS.
+    Run it again to resume.
+    """
+    from standfastctl.tasks.secure import secure
+
+    return secure.main(close, back, dry, yes, wait)
+
+
+@command(
+    Group.RECOVERY,
+    {
+        **RECORDS,
+        "into": "replay the time range of --topic into a file, or into topic:NAME",
+        "dead_letters": "retry the records that a sink refused, once the cause is fixed",
+        "rate": "limit, in records per second",
+    },
+    {0: "nothing is missing any more", 1: "records are still missing, or a host did not answer"},
 )
 def refill(
-    _: Connection,
+    _: Context,
     collector: str = "",
     topic: str = "",
     since: str = "",
@@ -194,239 +583,106 @@ def refill(
     rate: float = 0.0,
     yes: bool = False,
     without: str = "",
-) -> None:
-    """Bring what the sinks lack from the log. Ends with 0: nothing is missing now."""
+) -> int:
+    """Copy missing records from Kafka into the sinks.
+
+    Records that a sink has already are skipped. Run it again to resume.
+    """
     from standfastctl.tasks.audit import refill, replay
 
     if dead_letters:
-        sys.exit(refill.dead_letters(collector, topic, bool(since or until or into), rate, yes))
+        return refill.dead_letters(collector, topic, bool(since or until or into), rate, yes)
     if into is not None:
-        sys.exit(replay.main(topic, since, until, into, rate, yes, collector))
-    sys.exit(refill.main(collector, topic, since, until, rate, yes))
+        return replay.main(topic, since, until, into, rate, yes, collector)
+    return refill.main(collector, topic, since, until, rate, yes)
 
 
-MOVING = {
-    "dry": "show what would be moved, and change nothing",
-    "rate": "bytes a second that each broker copies at most (default: 32MB)",
-    "yes": "do not ask",
-}
-
-
-@task(positional=["host"], help={"host": "one that the inventory names", **MOVING, **WITHOUT})
-def add(
-    _: Connection,
-    host: str,
-    dry: bool = False,
-    rate: str = "32MB",
-    yes: bool = False,
-    without: str = "",
-) -> None:
-    """Deploy on a new machine, and give its broker an even share. Run again, it goes on."""
-    from standfastctl.tasks.reassignment import add
-
-    sys.exit(add.main(host, dry, rate, yes))
-
-
-@task(
-    positional=["host"],
-    help={
-        "host": "the machine that goes",
-        "clean": "delete there what Standfast put there, its copies too",
-        **MOVING,
+@command(
+    Group.RECOVERY,
+    {
+        "to": "a new file to write (default: backup-CLUSTER-TIME.tar.gz in the working directory)",
+        "recipient": "encrypt for this key: with age for age1… or ssh-…, else with gpg",
     },
 )
-def remove(
-    _: Connection,
-    host: str,
-    clean: bool = False,
-    dry: bool = False,
-    rate: str = "32MB",
-    yes: bool = False,
-) -> None:
-    """Let the other brokers take over a machine's copies, then stop it. Run again, it goes on."""
-    from standfastctl.tasks.reassignment import remove
+def backup(_: Context, to: str = "", recipient: str = "") -> int:
+    """Back up ZooKeeper's data and the inventory into one file.
 
-    sys.exit(remove.main(host, clean, dry, rate, yes))
-
-
-@task(
-    name="last-stand",
-    positional=["host"],
-    help={
-        "host": "a host or a witness that is left, and whose data count",
-        "off": "the machines that are switched off and will stay so: --off=kafka1,kafka2",
-        "yes": "do not ask before the inventory's fence commands are run",
-    },
-)
-def last_stand(_: Connection, host: str, off: str = "", yes: bool = False) -> None:
-    """Without a ZooKeeper quorum: let the hosts that are left take writes. Asks before."""
-    from standfastctl.tasks.recovery import last_stand
-
-    sys.exit(last_stand.main(host, off, yes))
-
-
-@task(
-    positional=["host"],
-    help={
-        "host": "the machine that comes back; it is switched on",
-        "discard": "what it holds that the last stand never had may be lost",
-    },
-)
-def rejoin(_: Connection, host: str, discard: bool = False) -> None:
-    """Bring a machine back after a last stand, one at a time; the last ends it."""
-    from standfastctl.tasks.recovery import rejoin
-
-    sys.exit(rejoin.main(host, discard))
-
-
-@task(
-    help={
-        "elect": "let the most complete copy of these lead: --elect=trades/3,trades/5, or all",
-        "gone": "hosts whose disks are destroyed as well: --gone=kafka2",
-        "yes": "do not ask: what the others do not have is given up",
-    }
-)
-def rescue(_: Connection, elect: str = "", gone: str = "", yes: bool = False) -> None:
-    """Partitions whose in-sync copies are all gone. Changes nothing without --elect."""
-    from standfastctl.tasks.recovery import rescue
-
-    sys.exit(rescue.main(elect, gone, yes))
-
-
-@task(
-    help={
-        "to": "the file, a new one (default: backup-CLUSTER-TIME.tar.gz, here)",
-        "recipient": "encrypt it for this key: age1… or ssh-… by age, any other by gpg",
-    }
-)
-def backup(_: Connection, to: str = "", recipient: str = "") -> None:
-    """ZooKeeper's tree, the inventory and the sets' fingerprints, in one file. Changes nothing."""
+    The backup holds no records of the topics. It changes nothing in the cluster.
+    """
     from standfastctl.tasks.backup import backup
 
-    sys.exit(backup.main(to, recipient))
+    return backup.main(to, recipient)
 
 
-@task(
-    positional=["file"],
-    help={
-        "file": "a backup, decrypted; none: there is no backup, and the disks say what they can",
-        "yes": "do not ask, also where a copy is missing or damaged: what only it had is given up",
+@command(
+    Group.RECOVERY,
+    {
+        "file": "a decrypted backup, or the word none to use only the brokers' disks",
+        "yes": "do not ask, even if a replica is missing or damaged: what only it held is lost",
         "without": "witnesses that are destroyed: --without=witness1",
     },
 )
-def restore(_: Connection, file: str, yes: bool = False, without: str = "") -> None:
-    """Every voter's data are gone, the brokers' disks are there. Run again, it goes on."""
+def restore(_: Context, file: str, yes: bool = False, without: str = "") -> int:
+    """Rebuild ZooKeeper after every voter has lost its data.
+
+    It needs the brokers' disks. Run it again to resume.
+    """
     from standfastctl.tasks.backup import restore
 
-    sys.exit(restore.main(file, yes))
+    return restore.main(file, yes)
 
 
-@task(
-    positional=["host"],
-    help={
-        "host": "its name in the inventory, or several with commas; each is on, and bare",
-        "off": "the old machine is switched off, and will stay so",
-        "key": "the new machine's host key, as its console shows it: --key=SHA256:…,SHA256:…",
-        "discard": "partitions that had every replica on these machines begin empty",
-        "rate": "bytes a second that each other broker copies to it at most (default: 32MB)",
-        "yes": "do not ask before the inventory's fence command is run",
-        **WITHOUT,
+@command(
+    Group.RECOVERY,
+    {
+        "host": "the surviving host or witness whose data count",
+        "off": "machines that are switched off, and will stay off: --off=kafka1,kafka2",
+        "yes": "do not ask before running the inventory's fence commands",
     },
+    {0: "the survivors accept writes", 1: "they do not"},
 )
-def replace(
-    _: Connection,
-    host: str,
-    off: bool = False,
-    key: str = "",
-    rate: str = "32MB",
-    yes: bool = False,
-    discard: bool = False,
-    without: str = "",
-) -> None:
-    """Put new machines in the place of those that died for good; run again, it goes on."""
-    from standfastctl.tasks.replace import replace
+def last_stand(_: Context, host: str, off: str = "", yes: bool = False) -> int:
+    """Let the surviving hosts accept writes without a ZooKeeper quorum.
 
-    sys.exit(replace.main(host, off, key, rate, yes, discard))
-
-
-@task(
-    positional=["name"],
-    help={
-        "name": "feed, or one of the inventory's applications",
-        "installed": "note that the application runs with its newest folder",
-    },
-)
-def identity(_: Connection, name: str, installed: bool = False) -> None:
-    """Make or renew an application's key and certificate, for a machine that is none of these."""
-    from standfastctl.tasks.identity import identity
-
-    sys.exit(identity.main(name, installed))
-
-
-@task(help={"json": "print one JSON object in place of the table", **WITHOUT})
-def certs(_: Connection, json: bool = False, without: str = "") -> None:
-    """Every certificate. Ends with 0: good for more than 30 days, 2: renew some, 1: one has ended,
-    or not everything could be read.
+    It is safe only while the other machines stay off. Bring each of them back with
+    `standfastctl rejoin`.
     """
-    from standfastctl.tasks.identity import certs
+    from standfastctl.tasks.recovery import last_stand
 
-    sys.exit(certs.main(as_json=json))
-
-
-@task(help={"identity": "one that standfastctl certs names, or all", **WITHOUT})
-def renew(_: Connection, identity: str = "all", without: str = "") -> None:
-    """Make certificates anew, and have each server show its own: also where all have ended."""
-    from standfastctl.tasks.identity import renew
-
-    sys.exit(renew.main(identity))
+    return last_stand.main(host, off, yes)
 
 
-@task(
-    help={
-        "retire": "the second step: the old authorities count no more",
-        "yes": "do not ask",
-        "lost": "the first step, where no copy of the authority folder is left",
-        **WITHOUT,
-    }
+@command(
+    Group.RECOVERY,
+    {
+        "host": "the machine to bring back; switch it on first",
+        "discard": "accept the loss of records that it holds and the survivors never had",
+    },
 )
-def authority(
-    _: Connection, retire: bool = False, yes: bool = False, lost: bool = False, without: str = ""
-) -> None:
-    """Let other authorities take over, in two steps. No server restarts. Run again, it goes on."""
-    from standfastctl.tasks.identity import succession
+def rejoin(_: Context, host: str, discard: bool = False) -> int:
+    """Bring a machine back after a last stand.
 
-    sys.exit(succession.main(retire, yes, lost))
+    Rejoin one machine at a time. The last one ends the last stand.
+    """
+    from standfastctl.tasks.recovery import rejoin
+
+    return rejoin.main(host, discard)
 
 
-@task(
-    help={
-        "close": "go on to the end: close the plaintext port, once no client uses it",
-        "back": "go back to plaintext; not after --close",
-        "dry": "show where the cluster stands, and change nothing",
-        "yes": "do not ask",
-        "wait": "seconds that a process may take to be healthy again (default: 180)",
-    }
+@command(
+    Group.RECOVERY,
+    {
+        "elect": "make the most complete replica the leader: --elect=trades/3,trades/5, or all",
+        "gone": "hosts whose disks are destroyed too: --gone=kafka2",
+        "yes": "do not ask: records that the elected replica lacks are lost",
+    },
+    {0: "every partition has a leader", 1: "some have none"},
 )
-def secure(
-    _: Connection,
-    close: bool = False,
-    back: bool = False,
-    dry: bool = False,
-    yes: bool = False,
-    wait: int = 180,
-) -> None:
-    """Move a running cluster from plaintext to TLS, stage by stage. Run again, it goes on."""
-    from standfastctl.tasks.secure import secure
+def rescue(_: Context, elect: str = "", gone: str = "", yes: bool = False) -> int:
+    """Recover partitions that have lost every in-sync replica.
 
-    sys.exit(secure.main(close, back, dry, yes, wait))
+    Without `--elect` it only shows what each remaining replica holds.
+    """
+    from standfastctl.tasks.recovery import rescue
 
-
-@task(
-    name="move-voter",
-    help={"dry": "show the steps, and change nothing", "yes": "do not ask"},
-)
-def move_voter(_: Connection, dry: bool = False, yes: bool = False) -> None:
-    """Give ZooKeeper's ensemble the inventory's voters, one at a time; run again, it goes on."""
-    from standfastctl.tasks.voters import move
-
-    sys.exit(move.main(dry, yes))
+    return rescue.main(elect, gone, yes)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
 from rich.console import Console
@@ -78,17 +77,6 @@ def console() -> Console:
     """
     width = None if sys.stdout.isatty() else WIDE
     return Console(highlight=False, markup=False, emoji=False, width=width)
-
-
-@contextmanager
-def interruptible(task: str) -> Iterator[None]:
-    """Make a read-only task exit with 130 on Ctrl-C, and end silently on a closed pipe."""
-    try:
-        yield
-    except KeyboardInterrupt:
-        connect.die(f"{task}: interrupted", code=130)
-    except BrokenPipeError:
-        sys.stdout = None
 
 
 def agreed(task: str, question: str) -> bool:

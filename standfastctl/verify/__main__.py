@@ -1,4 +1,4 @@
-"""`python -m tests.verify`: every check, then one table.
+"""`standfastctl verify`: every check, then one table.
 
 Exit 0: all is well, 1: something is not, 2: wrong usage.
 """
@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import argparse
 import os
+import shlex
 import sys
 import time
 from collections.abc import Sequence
 
 import pytest
 
-from standfastctl import connect
-from standfastctl.paths import HOME
+from standfastctl import connect, old_names
+from standfastctl.paths import HOME, PROJECT
 from standfastctl.verify import own
 from standfastctl.verify.outcome import UNSETTABLE, last_line
 from standfastctl.verify.table import FAILED, PASSED, SKIPPED, UNSET, Result, show
@@ -78,13 +79,23 @@ def main(argv: Sequence[str] | None = None) -> int:
         "--json", action="store_true", help="print a JSON list in place of the table"
     )
     args = parser.parse_args(argv)
+    return run(args.k, args.json)
+
+
+def run(words: str = "", as_json: bool = False) -> int:
+    """Run the checks that match `words`, print the results, and return the exit code."""
     cluster = connect.begin("verify")
     began, collected = time.monotonic(), Collected()
-    config = ["-c", str(HOME / "pyproject.toml"), "-o", "addopts="]
+    old_names.install()  # your own checks may import `connect` or `cluster`
+    # No pytest.ini, conftest.py or PYTEST_ADDOPTS of the project's other tests may change a result.
+    for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):
+        os.environ.pop(name, None)
+    config = ["-c", os.devnull, f"--rootdir={PROJECT}", f"--confcutdir={cluster.path.parent}"]
+    config += ["-o", f"pythonpath={shlex.join([str(HOME), str(PROJECT)])}"]
     config += ["--import-mode=importlib", "-p", "no:cacheprovider", "--tb=short"]
     # testinfra's own `host` is this controller. A file of yours that is broken ends no other check.
     config += ["-p", "no:pytest11.testinfra", "--continue-on-collection-errors"]
-    selected = ["-k", args.k] if args.k else []
+    selected = ["-k", words] if words else []
     folders = [str(folder) for folder in (HERE, own.folder()) if folder.is_dir()]
     try:
         code = pytest.main([*config, *selected, *folders], plugins=[collected, own])
@@ -97,11 +108,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     for line in collected.broken:
         print(f"standfast: verify: {line}", file=sys.stderr)
     if code == pytest.ExitCode.NO_TESTS_COLLECTED and not collected.broken:
-        connect.die(f"verify: -k {args.k!r} matches no check", code=2)
+        connect.die(f"verify: -k {words!r} matches no check", code=2)
     if not collected.results:
         return 2
     try:
-        show(collected.results, cluster, seconds, args.json)
+        show(collected.results, cluster, seconds, as_json)
     except BrokenPipeError:  # `make verify | head`
         sys.stdout = None
     wrong = collected.broken or any(r.outcome == FAILED for r in collected.results)

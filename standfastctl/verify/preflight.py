@@ -1,4 +1,4 @@
-"""`python -m tests.verify.preflight`: are the machines fit to be deployed on? Changes nothing.
+"""`standfastctl preflight`: are the machines fit to be deployed on? Changes nothing.
 
 Exit 0: they are, 1: something is in the way, 2: wrong usage. Safe on a cluster that runs.
 """
@@ -182,12 +182,16 @@ def main(argv: Sequence[str] | None = None) -> int:
         description="Are the machines of INVENTORY fit to be deployed on? Changes nothing there.",
     )
     parser.add_argument("--json", action="store_true", help="a JSON list in place of the table")
-    args = parser.parse_args(argv)
+    return run(parser.parse_args(argv).json)
+
+
+def run(as_json: bool = False) -> int:
+    """Check the machines, print the results, and return the exit code."""
     cluster = connect.begin("preflight of")
     began = time.monotonic()
     try:
         done = Preflight(cluster)
-        show(done.results, cluster, time.monotonic() - began, args.json)
+        show(done.results, cluster, time.monotonic() - began, as_json)
     except KeyboardInterrupt:
         connect.die("preflight: interrupted; nothing was changed", code=130)
     except BrokenPipeError:  # `make preflight | head`

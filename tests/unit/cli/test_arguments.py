@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import pytest
 from fabric.main import make_program
-from invoke import Collection
+from invoke import ParseError
 
-import fabfile
-from standfastctl.tasks import arguments
+from standfastctl.cli import arguments
 
 
 def mistake(line: str) -> str | None:
@@ -15,8 +14,11 @@ def mistake(line: str) -> str | None:
     program = make_program()
     program.create_config()
     program.parse_core(["fab", *line.split()])
-    asked = arguments.read(program, Collection.from_module(fabfile))
-    return asked if isinstance(asked, str) else None
+    try:
+        arguments.check_fab(program)
+    except ParseError as error:
+        return str(error)
+    return None
 
 
 @pytest.mark.parametrize(
@@ -24,14 +26,16 @@ def mistake(line: str) -> str | None:
     [
         ("-H kafka1 roll", "-H chooses nothing here"),
         ("roll -H kafka1", "-H chooses nothing here"),
-        ("plan status", "one task at a time: fab plan, and then fab status"),
+        ("plan status", "one command at a time: fab plan, and then fab status"),
         ("roll --wait abc", "--wait must be a whole number, 0 or more, is abc"),
         ("roll --wait=-1", "--wait must be a whole number, 0 or more, is -1"),
         ("refill --rate=nan", "--rate must be a number, 0 or more, is nan"),
-        ("staus", "staus: no such task or option; did you mean status?"),
-        ("plan --jsn", "--jsn: no such task or option; did you mean --json?"),
-        ("last-stand", "fab last-stand needs a host: a host or a witness that is left"),
-        ("patch", "fab patch needs a host: a host or a witness, or all"),
+        ("staus", "staus: no such command or option; did you mean status?"),
+        ("plan --jsn", "--jsn: no such command or option; did you mean --json?"),
+        ("last-stand", "fab last-stand needs a host: the surviving host"),
+        ("patch", "fab patch needs a host: a host, a witness, or all"),
+        ("reboot --yse", "--yse: no such command or option; did you mean --yes?"),
+        ("--json plan", "--json goes after the command: fab plan --json"),
         ("roll --wait", "--wait needs a value"),
     ],
 )

@@ -1,0 +1,56 @@
+"""Find the inventory that a command acts on, and the project folder that it belongs to."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from standfastctl import paths
+from standfastctl.errors import CommandError
+
+INVENTORY, PROJECT = "INVENTORY", "STANDFAST_PROJECT"
+
+
+def choose(named: str) -> None:
+    """Select the inventory `named`, or the default, for this process and its children. Call it
+    before importing a module that imports paths.PROJECT. Raises CommandError.
+    """
+    inventory = Path(named).absolute() if named else default()
+    if not os.environ.get(PROJECT):
+        if inventory.parent.name == "inventory":
+            paths.PROJECT = inventory.parents[1].resolve()
+        elif paths.INSTALLED:
+            paths.PROJECT = inventory.parent.resolve()
+    os.environ[INVENTORY], os.environ[PROJECT] = str(inventory), str(paths.PROJECT)
+
+
+def default() -> Path:
+    """Return the only inventory of the nearest project folder; in a checkout, the lab's. Raises
+    CommandError if there is none, or several.
+    """
+    here = Path.cwd()
+    for folder in (here, *here.parents):
+        lab = folder / "inventory" / "lab.yml"
+        if lab.is_file() and (folder / "deploy.py").is_file():
+            return lab
+        found = inventories(folder)
+        if len(found) == 1:
+            return found[0]
+        if found:
+            options = "".join(f"\n  --inventory {os.path.relpath(path)}" for path in found)
+            raise CommandError(f"this project has several inventories; choose one:{options}")
+    if not paths.INSTALLED:
+        return paths.HOME / "inventory" / "lab.yml"
+    raise CommandError(
+        f"no inventory/*.yml in {here} or above it\n"
+        "next: go to your project folder, give --inventory FILE, or run standfastctl init DIR"
+    )
+
+
+def inventories(folder: Path) -> list[Path]:
+    """Return the inventories of a project folder. An example or a hidden file is none."""
+    return sorted(
+        path
+        for path in folder.glob("inventory/[!.]*")
+        if path.suffix in (".yml", ".yaml") and not path.stem.endswith(".example")
+    )
