@@ -17,24 +17,28 @@ from typing import NoReturn
 from standfast.errors import StandfastError
 
 __all__ = [
-    "CommandError", "RefusedError", "RemoteError", "StandfastError", "ToolError", "Unreachable",
-    "die", "ending",
+    "INTERRUPTED", "CommandError", "RefusedError", "RemoteError", "StandfastError", "ToolError",
+    "Unreachable", "die", "ending",
 ]  # fmt: skip
 INTERRUPTED = 130
 
 
 class CommandError(StandfastError):
-    """An error whose message is complete. `next` is its own next step, "" for none; None leaves
-    that to `ending`.
+    """An error whose message is complete. `next`, given as `then`, is its own next step; "" is
+    none, and None leaves it to `ending`.
     """
 
     next: str | None = None
 
-    def __init__(self, message: str) -> None:
+    def __init__(self, message: str, then: str = "") -> None:
         Exception.__init__(self, message)
-        self.place, self.what = "", message
+        self.place, self.what, self.next = "", message, then or self.next
 
     def __str__(self) -> str:
+        return self.what
+
+    def report(self) -> str:
+        """Return what is printed if this error ends the command."""
         return self.what
 
 
@@ -94,7 +98,7 @@ def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
 
 def _explained(error: BaseException) -> tuple[str, int]:
     if isinstance(error, StandfastError):
-        return str(error), error.exit_code
+        return error.report() if isinstance(error, CommandError) else str(error), error.exit_code
     if isinstance(error, OSError) and error.strerror:
         place = f"{error.filename}: " if error.filename else ""
         return f"system error on the control node: {place}{error.strerror}", 1

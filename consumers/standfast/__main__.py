@@ -22,7 +22,7 @@ SUBCOMMANDS = {
     "collect": "standfast.collect.collector",
     "tally": "standfast.audit.tally",
     "audit": "standfast.audit.audit",
-    "refill": "standfast.audit.refill",
+    "refill": "standfast.audit.refill_command",
     "sink": "standfast.collect.try_sink",
     "feed": "standfast.feed.command",
     "probe": "standfast.probe.probe",

@@ -134,6 +134,10 @@ class Ranges:
                 result._append(start, last)
         return result
 
+    def first(self) -> int | None:
+        """The smallest number, None of an empty set."""
+        return self._firsts[0] if self._firsts else None
+
     def last(self) -> int | None:
         """The greatest number, None of an empty set."""
         return self._lasts[-1] if self._lasts else None

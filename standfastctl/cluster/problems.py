@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from standfastctl.errors import CommandError
+
 
 @dataclass(frozen=True)
 class Problem:
@@ -20,8 +22,10 @@ class Problem:
         return "".join(char if char.isprintable() else " " for char in text)  # one line, always
 
 
-class InventoryError(Exception):
+class InventoryError(CommandError):
     """An inventory that cannot be used; str() is one line a problem, each with the file's name."""
+
+    exit_code = 2
 
     def __init__(self, problems: Iterable[Problem], file: Path | str) -> None:
         self.problems = list(problems)

@@ -12,6 +12,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security import identities
 from standfastctl.cluster.security.identities import CLIENTS, OWN, SERVERS, Identity
 from standfastctl.cluster.settings.values import FEED
+from standfastctl.errors import RefusedError
 
 FLIGHTS = 3  # a handshake of TLS 1.3 takes two for each side
 
@@ -45,7 +46,7 @@ def trial(cluster: Cluster, issue: Callable[[Identity], Mapping[str, str]], fold
                 end.do_handshake()
         except ssl.SSLError as error:
             why = getattr(error, "verify_message", error.reason)
-            raise OSError(
+            raise RefusedError(
                 f"{folder}: {what}: {why}. The file must hold the authority's certificate and "
                 "all above it up to the root, none of them expired"
             ) from None

@@ -19,8 +19,7 @@ from standfastctl.cluster.security.identities import CLUSTER, operator
 from standfastctl.cluster.voters import between
 from standfastctl.connect import quick, ssh
 from standfastctl.errors import die
-from standfastctl.lab.machine import LabError, enter
-from standfastctl.paths import HOME
+from standfastctl.paths import HOME, INSTALLED
 
 WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
 # Set for the deploys of `fab move-voter`: the voters between two of its steps.
@@ -31,17 +30,19 @@ NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` la
 
 @cache
 def cluster() -> Cluster:
-    """The cluster that INVENTORY names (default: the lab), without the machines that WITHOUT names.
+    """The cluster that INVENTORY names (a checkout's default: the lab), minus WITHOUT's machines.
 
     Call it only where a process begins, and in pyinfra's roles and pytest's checks, which cannot be
     passed a cluster. All other code takes the cluster as a parameter. If the file has problems,
     this prints them all and exits with 2.
     """
+    if INSTALLED and not os.environ.get("INVENTORY"):
+        die("no inventory: name one with --inventory FILE, or make one: standfastctl init DIR", 2)
     path = Path(os.environ.get("INVENTORY") or HOME / "inventory" / "lab.yml")
     try:
         found = load(path)
     except InventoryError as error:
-        die(str(error), code=2)
+        die(str(error), error.exit_code)
     away = frozenset(re.split(r"[\s,]+", os.environ.get(WITHOUT, "").strip(" ,"))) - {""}
     for name in sorted(away - found.machines.keys()):
         die(f"without {name}: no such machine{no_such(name, found.machines)}", code=2)
@@ -125,6 +126,8 @@ def begin(doing: str) -> Cluster:
     except OSError as error:
         die(f"{shown}: security.authority: {error}")
     if found.lab:
+        from standfastctl.lab.machine import LabError, enter
+
         try:
             enter(found.lab)
         except LabError as error:

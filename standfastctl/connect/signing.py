@@ -20,6 +20,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 from standfastctl.cluster import fields
 from standfastctl.cluster.renewal.certificates import PEM
 from standfastctl.cluster.security.identities import Identity
+from standfastctl.errors import RemoteError, ToolError
 from standfastctl.paths import PROJECT
 
 LASTS = timedelta(days=3650)  # the lifetime of an authority's own certificate
@@ -58,10 +59,10 @@ def public_key(identity: Identity, request: str) -> ec.EllipticCurvePublicKey:
         asked = x509.load_pem_x509_csr(request.encode())
         whole = asked.is_signature_valid
     except ValueError as error:
-        raise OSError(f"{identity.name}: no request for a certificate ({error})") from None
+        raise RemoteError(f"{identity.name}: no request for a certificate ({error})") from None
     key = asked.public_key()
     if not whole or not isinstance(key, ec.EllipticCurvePublicKey):
-        raise OSError(f"{identity.name}: a request that no key of this kind signed")
+        raise RemoteError(f"{identity.name}: a request that no key of this kind signed")
     return key
 
 
@@ -102,9 +103,9 @@ def by_command(
             stdout=subprocess.PIPE, text=True, errors="replace", timeout=fields.ANSWER,
         )  # fmt: skip
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise OSError(f"security.sign: {command[0]} cannot be run ({error})") from None
+        raise ToolError(f"security.sign: {command[0]} cannot be run ({error})") from None
     if done.returncode:
-        raise OSError(f"security.sign: {command[0]} ended with {done.returncode}")
+        raise ToolError(f"security.sign: {command[0]} ended with {done.returncode}")
     return next(iter(PEM.findall(f"{done.stdout}\n")), "")
 
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from standfast import deadlines
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import sshsettings
-from standfastctl.errors import die
+from standfastctl.errors import RemoteError, Unreachable, die
 
 if TYPE_CHECKING:
     from fabric import Connection, Result
@@ -206,10 +206,10 @@ def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
     """
     result = ended(cluster, name, command, seconds)
     if result.exited == -1:  # paramiko's word for no exit code
-        raise OSError(f"{name}: the connection was lost, or the command was killed: try again")
+        raise Unreachable(f"{name}: the connection was lost, or the command was killed: try again")
     if result.exited:
         shown = command if len(command) < 200 else f"{command[:60]}…"
-        raise OSError(f"{name}: `{shown}` ended with {result.exited}: {result.stderr.strip()}")
+        raise RemoteError(f"{name}: `{shown}` ended with {result.exited}: {result.stderr.strip()}")
     return str(result.stdout)
 
 
@@ -226,9 +226,9 @@ def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Res
         )
     except Exception as error:  # fabric, paramiko and socket raise each their own
         why = next(iter(str(error).strip().splitlines()), type(error).__name__)
-        raise OSError(f"{name}: cannot be asked over SSH: {why}") from error
+        raise Unreachable(f"{name}: cannot be asked over SSH: {why}") from error
     if refused := sudo_refused(cluster, result.stderr):
-        raise OSError(f"{name}: {refused}")
+        raise RemoteError(f"{name}: {refused}")
     return result
 
 
@@ -245,10 +245,10 @@ def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
             ssh, capture_output=True, text=True, timeout=seconds, stdin=subprocess.DEVNULL
         )
     except subprocess.TimeoutExpired:
-        raise OSError(f"{name}: a new connection did not answer within {seconds:g} s") from None
+        raise Unreachable(f"{name}: a new connection did not answer within {seconds:g} s") from None
     if done.returncode:
         said = (done.stderr.strip().splitlines() or [f"ended with {done.returncode}"])[-1]
-        raise OSError(f"{name}: over a new connection: {said}")
+        raise RemoteError(f"{name}: over a new connection: {said}")
 
 
 def session(cluster: Cluster, name: str) -> Channel:
@@ -259,7 +259,7 @@ def session(cluster: Cluster, name: str) -> Channel:
         transport = lent.get(name) or _connected(cluster, name).transport
         channel: Channel = transport.open_session(timeout=deadlines.answering())
     except (OSError, EOFError, paramiko.SSHException) as error:
-        raise OSError(f"{name}: cannot be asked over SSH: {error}") from error
+        raise Unreachable(f"{name}: cannot be asked over SSH: {error}") from error
     return channel
 
 

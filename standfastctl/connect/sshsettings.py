@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from standfastctl.cluster.model import Cluster, Machine, Ssh
+from standfastctl.errors import RefusedError, ToolError
 
 SECONDS = 10  # for one answer of ssh
 DEFAULTS = ("~/.ssh/config", "/etc/ssh/ssh_config")
@@ -58,7 +59,7 @@ def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine]) -> str:
     machine's name, then what it has for the address.
     """
     if ssh.config and not ssh.config.is_file():
-        raise OSError(f"ssh.config: there is no file {ssh.config}")
+        raise RefusedError(f"ssh.config: there is no file {ssh.config}")
     lines = [f"Host {' '.join(machines)}", f"User {ssh.user}"]
     if ssh.port:
         lines.append(f"Port {ssh.port}")
@@ -138,7 +139,7 @@ def _said(*command: str, fails: int = 0) -> str:
             command, capture_output=True, text=True, timeout=SECONDS, stdin=subprocess.DEVNULL
         )
     except subprocess.TimeoutExpired:
-        raise OSError(f"{command[0]} did not answer within {SECONDS} s") from None
+        raise ToolError(f"{command[0]} did not answer within {SECONDS} s") from None
     if done.returncode not in (0, fails):
-        raise OSError((done.stderr.strip().splitlines() or [f"{command[0]} failed"])[0])
+        raise ToolError((done.stderr.strip().splitlines() or [f"{command[0]} failed"])[0])
     return done.stdout

@@ -1,4 +1,4 @@
-"""The operator's tasks on a running cluster. fabfile.py declares them; this package runs them."""
+"""The operator's tasks on a running cluster. commands.py declares them; this package runs them."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE
+from standfastctl.errors import RemoteError
+from standfastctl.tasks import lock
 
 WIDE = 120  # columns, where there is no terminal
 T = TypeVar("T")
@@ -54,7 +56,7 @@ def read_from(
     try:
         return read(json.loads(connect.run(cluster, name, command, seconds)))
     except MISSHAPEN as error:
-        raise OSError(f"{name}: {NONSENSE} ({error})") from None
+        raise RemoteError(f"{name}: {NONSENSE} ({error})") from None
 
 
 def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
@@ -97,8 +99,6 @@ def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes")
 
 
 def _answer(task: str, prompt: str, instead: str) -> list[str]:
-    from standfastctl.tasks import lock  # late: it imports this module
-
     if not sys.stdin.isatty():
         connect.die(f"{task}: nobody can be asked here: {instead}", code=2)
     try:

@@ -3,7 +3,7 @@
 The lock depends on no service of the cluster, because a roll may have to cure those services. The
 holder sends a heartbeat every few seconds. A machine that hears none releases the lock, so a dead
 controller or network leaves no lock behind. Each machine's system log says who held the lock, what
-for, and with which revision.
+for, and with which version and revision.
 
 A prompt can stay open for hours, so each one ends with `confirm`.
 """
@@ -17,17 +17,17 @@ import shlex
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING
 
 from standfast.deadlines import answering
-from standfastctl import connect
+from standfastctl import __version__, connect
 from standfastctl.cluster.files.layout import RUN
 from standfastctl.cluster.model import Cluster
-from standfastctl.paths import PROJECT
-from standfastctl.tasks import run_on
+from standfastctl.errors import CommandError, Unreachable
+from standfastctl.paths import HOME, PROJECT
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -43,14 +43,16 @@ umask 022; mkdir -p {RUN}; exec 9>>{RUN}/roll.lock
 if ! flock -n 9; then echo "held $(cat {RUN}/roll.holder 2>/dev/null)"; exit 1; fi
 printf '%s\\n' "$1" > {RUN}/roll.holder; echo {LOCKED}
 say() {{ logger -t standfast -p authpriv.notice -- "$1" 2>/dev/null; }}
-say "begins: $1, as $SUDO_USER, revision $2"
+say "begins: $1, as $SUDO_USER, $2"
 while read -r -t {SILENCE} asked; do [ -z "$asked" ] || echo {LOCKED}; done
 exec 9>&-; say "ends: $1"
 """
 
 
-class Held(Exception):
+class Held(CommandError):
     """The lock cannot be had: one sentence that says who holds it and what for, or why not."""
+
+    next = ""
 
 
 _entered: list[Lock] = []  # the locks that this process is inside
@@ -69,21 +71,6 @@ def confirm(task: str) -> None:
             )
 
 
-@contextmanager
-def ending(task: str, again: str) -> Iterator[None]:
-    """Turn a task's errors into a sentence and an exit code: 1, or 130 for Ctrl-C. `again` is the
-    command that resumes the task.
-    """
-    try:
-        yield
-    except Held as error:
-        connect.die(f"{task}: {error}")
-    except OSError as error:
-        connect.die(f"{task}: {error}\nnext: {again} goes on from here")
-    except KeyboardInterrupt:
-        connect.die(f"{task}: interrupted\nnext: {again} goes on from here", code=130)
-
-
 def me() -> str:
     """Identify this process for other operators: user, machine, process id and time."""
     return f"{getpass.getuser()}@{platform.node()}, process {os.getpid()}, {time.strftime('%F %T')}"
@@ -91,22 +78,24 @@ def me() -> str:
 
 @cache
 def revision() -> str:
-    """This checkout's commit, with "-dirty" where files differ from it; "unknown" without git."""
-    command = ["git", "describe", "--always", "--dirty", "--abbrev=12"]
-    try:
+    """Return Standfast's version, and the project's commit where git knows one: "-dirty" if files
+    differ from it. A checkout is its own project.
+    """
+    command, commit = ["git", "describe", "--always", "--dirty", "--abbrev=12"], ""
+    with suppress(OSError, subprocess.TimeoutExpired):
         done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, timeout=ANSWER)
-    except (OSError, subprocess.TimeoutExpired):
-        return "unknown"
-    return done.stdout.strip() or "unknown"
+        commit = done.stdout.strip()
+    whose = "revision" if PROJECT == HOME else "project revision"
+    return f"Standfast {__version__}" + (f", {whose} {commit}" if commit else "")
 
 
 def announce(cluster: Cluster, doing: str) -> None:
     """Log who begins what on each machine that answers, as the lock does. This is for a change that
     takes no lock, because it must not wait for a roll.
     """
-    line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, revision {revision()}"
+    line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, {revision()}"
     command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
-    run_on(cluster, cluster.present, command, ANSWER)
+    connect.each(cluster.present, lambda name: connect.run(cluster, name, command, ANSWER))
 
 
 class Lock:
@@ -221,6 +210,6 @@ def _line(channel: Channel, name: str) -> str:
     while b"\n" not in answer:
         chunk = channel.recv(4096)
         if not chunk:
-            raise OSError(f"{name}: the lock's session ended")
+            raise Unreachable(f"{name}: the lock's session ended")
         answer += chunk
     return answer.decode("utf-8", "replace").strip()

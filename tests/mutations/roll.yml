@@ -64,8 +64,8 @@ standfastctl/connect/inventory.py:
   tests: [connect/test_inventory]
   without:
     - why: A machine that answers is not left out.
-      text: if there := answer(found, found.without)
-      becomes: if there := []
+      text: (there := ssh.answer(found, found.without))
+      becomes: (there := [])
 
 standfastctl/tasks/roll/roll.py:
   tests: [tasks/roll/test_roll]

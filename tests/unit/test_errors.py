@@ -4,21 +4,15 @@ import errno
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 from standfast.errors import UserError
 from standfastctl.errors import CommandError, RefusedError, Unreachable, ending
+from standfastctl.tasks.lock import Held
 
 AGAIN = "standfast: next: standfastctl roll goes on from here"
-
-
-class OwnStep(CommandError):
-    next = "standfastctl status"
-
-
-class NoStep(CommandError):
-    next = ""
 
 
 @pytest.mark.parametrize(
@@ -27,8 +21,8 @@ class NoStep(CommandError):
         (RefusedError("refused: no"), 1, "refused: no", [AGAIN]),
         (Unreachable("kafka1: timed out"), 1, "kafka1: timed out", [AGAIN]),
         (UserError("--wait", "is 0"), 2, "--wait: is 0", []),
-        (OwnStep("no quorum"), 1, "no quorum", ["standfast: next: standfastctl status"]),
-        (NoStep("held"), 1, "held", []),
+        (CommandError("no quorum", "wait"), 1, "no quorum", ["standfast: next: wait"]),
+        (Held("held"), 1, "held", []),
         (KeyboardInterrupt(), 130, "interrupted", [AGAIN]),
         (TimeoutError("timed out"), 1, "timed out", [AGAIN]),
         (
@@ -73,7 +67,7 @@ def test_a_closed_stdout_ends_a_command_silently(body, closed):
 
 def test_output_that_cannot_be_written_is_a_failure():
     program = "from standfastctl.errors import ending\nwith ending('a', closed=0): print(1)"
-    with open("/dev/full", "w") as full:
+    with Path("/dev/full").open("w") as full:
         done = subprocess.run(
             [sys.executable, "-c", program], stdout=full, stderr=subprocess.PIPE, timeout=60
         )

@@ -21,8 +21,8 @@ import json
 import re
 import shlex
 import time
-from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field
+from collections.abc import Callable
+from dataclasses import asdict, dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, TypeVar
@@ -37,9 +37,8 @@ from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
 from standfastctl.cluster.model import Cluster, Promise
 from standfastctl.cluster.roll.commands import tool
 from standfastctl.tasks.audit.noted import note
-from standfastctl.tasks.audit.screen import show, times
+from standfastctl.tasks.audit.screen import Found, show, times
 
-BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
 SECONDS = 600.0  # for one host to read a small log, and its part of the sink
 PARTITION = 0.2  # seconds more for each partition: its first fetch
 SLOWEST = 1e6  # bytes of log per second: the slowest reading that the audit waits for
@@ -75,37 +74,6 @@ class Asked:
         return " ".join(f"{k} {shlex.quote(str(v))}" for k, v in given.items() if v is not None)
 
 
-@dataclass(frozen=True)
-class Found:
-    """All collectors' audits. `unlogged` has what the ledger acknowledges and the log lacks."""
-
-    cluster: Cluster
-    audits: Mapping[str, Audit]
-    ledger: str = ""
-    acknowledged: int = 0
-    unlogged: Ranges = field(default_factory=Ranges)
-
-    def count(self, what: str) -> int:
-        """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
-        every = (p for audit in self.audits.values() for p in audit.partitions)
-        return sum(len(getattr(p, what)) for p in every)
-
-    @property
-    def unasked(self) -> bool:
-        """Whether a host could not be asked, so that the missing records are unknown."""
-        return any(audit.unasked for audit in self.audits.values())
-
-    @property
-    def code(self) -> int:
-        """The exit code: 0 whole, 3 whole but for dead letters; 1 not, or there was nothing to
-        judge, or not everything could be read.
-        """
-        good = all(audit.good for audit in self.audits.values()) and not self.unlogged
-        if not good or self.count("log") == self.count("waiting"):
-            return 1
-        return BUT_FOR_LETTERS if self.count("dead") else 0
-
-
 def main(collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool) -> int:
     """Audit, print it, and return the exit code; see Found."""
     found = audit(connect.begin("audit of"), collector, topic, since, until, ledger)
@@ -121,30 +89,23 @@ def audit(
     cluster: Cluster, collector: str = "", topic: str = "", since: str = "", until: str = "",
     ledger: str = "",
 ) -> Found:  # fmt: skip
-    """Ask every chosen collector, and combine the answers. Exit with 2 for wrong usage."""
+    """Ask every chosen collector, and combine the answers. Raises UserError for wrong usage."""
     names = chosen(cluster, collector, topic)
     book = None
-    try:
-        if ledger:
-            if since or until:
-                what = "is held against the whole log: without --since, --until"
-                raise UserError("--ledger", what)
-            book = read_ledger(Path(ledger))
-            if topic not in ("", book.topic):
-                raise UserError("--ledger", f"is of {book.topic}, not of {topic}")
-            topic = book.topic
-            names = chosen(cluster, collector, topic)
-        asked = Asked.of(topic, since, until)
-    except UserError as error:
-        connect.die(f"audit: {error}", code=2)
+    if ledger:
+        if since or until:
+            what = "is held against the whole log: without --since, --until"
+            raise UserError("--ledger", what)
+        book = read_ledger(Path(ledger))
+        if topic not in ("", book.topic):
+            raise UserError("--ledger", f"is of {book.topic}, not of {topic}")
+        topic = book.topic
+        names = chosen(cluster, collector, topic)
+    asked = Asked.of(topic, since, until)
     audits = {name: ask(cluster, name, asked) for name in names}
     if book is None:
         return Found(cluster, audits)
-    try:
-        logged = sequences(cluster, topic, book.feed)
-    except OSError as error:
-        connect.die(f"audit: {error}")
-    unlogged = book.acknowledged - logged
+    unlogged = book.acknowledged - sequences(cluster, topic, book.feed)
     return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged)
 
 

@@ -23,11 +23,13 @@ from standfast.feed.outgoing import Outgoing, Unsendable
 from standfast.feed.sender import Sender
 from standfast.textfile import sync_folder
 from standfastctl.cluster.model import Cluster
+from standfastctl.errors import RemoteError
 
 if TYPE_CHECKING:
     from confluent_kafka import Message
 
 REPLAYED_HEADER = "standfast-replayed"  # "topic/partition/offset" of the record it is a copy of
+AGAIN = "standfastctl status; then the same command again"  # the next step if Kafka fails
 SILENCE = 60.0  # seconds without an acknowledgement, after which no more is sent
 # What waits to be sent: 1 GiB by default. The largest record must fit.
 BOUNDED = {"queue.buffering.max.kbytes": "131072"}
@@ -197,7 +199,7 @@ class IntoTopic(Into):
         if waiting and time.monotonic() - self._heard > SILENCE:
             what = f"of {waiting:,} records nothing was heard for {SILENCE:.0f} s"
             why = f" ({self._sender.trouble})" if self._sender.trouble else ""
-            raise OSError(f"kafka: {self.name}: {what}{why}")
+            raise RemoteError(f"kafka: {self.name}: {what}{why}", AGAIN)
 
     def _delivered(self, _record: Outgoing, _message: Message) -> None:
         self._answered, self._heard = self._answered + 1, time.monotonic()

@@ -22,10 +22,11 @@ from standfast.audit.together import Audit
 from standfast.ranges import Ranges
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
+from standfastctl.errors import ending
 from standfastctl.tasks import lock
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit.noted import note
-from standfastctl.tasks.audit.screen import many, show
+from standfastctl.tasks.audit.screen import BUT_FOR_LETTERS, many, show
 
 SECONDS = 600.0  # for one part
 PART = 100_000  # records brought between two steps of the bar
@@ -45,11 +46,11 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
     if not missing:
         console.print("nothing to bring")
         say_gone(console, found)
-        return 0 if found.code == auditing.BUT_FOR_LETTERS else found.code
+        return 0 if found.code == BUT_FOR_LETTERS else found.code
     if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
-    try:
+    with ending("refill", "standfastctl refill"):
         code = bring_all(cluster, console, found, missing, rate)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
@@ -58,10 +59,6 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
                     "next: standfastctl audit; the alarm ends with an audit of the whole log"
                 )
         return code
-    except OSError as error:
-        connect.die(f"refill: {error}\nnext: standfastctl refill goes on from here")
-    except KeyboardInterrupt:
-        connect.die("refill: interrupted; standfastctl refill goes on from here", code=130)
 
 
 def filled(audit: Audit) -> Audit:
@@ -86,7 +83,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     )
     lock.announce(cluster, "a refill of dead letters")
     good = True
-    try:
+    with ending("refill", "the same command"):
         for name in names:
             line = auditing.command(cluster, name, "refill", options)
             for host, answer in auditing.printed(cluster, name, line).items():
@@ -96,8 +93,6 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
                     well, said = not answer["left"], brought_back(answer)
                 console.print(Text(f"{name} on {host}: {said}", "" if well else "red"))
                 good = good and well
-    except KeyboardInterrupt:
-        connect.die("refill: interrupted; the same command goes on from here", code=130)
     return 0 if good else 1
 
 

@@ -20,12 +20,13 @@ from rich.text import Text
 
 from standfast.audit.audit import MARGIN, TRANSACTION, Topic, opened
 from standfast.audit.together import Opened
-from standfast.errors import StandfastError, UserError
+from standfast.errors import UserError
 from standfast.servers.topic_log import ANSWER, SILENCE, following
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
+from standfastctl.errors import RemoteError, ending
 from standfastctl.tasks.audit.audit import Asked
-from standfastctl.tasks.audit.into import REPLAYED_HEADER, Into, IntoFile, IntoTopic
+from standfastctl.tasks.audit.into import AGAIN, REPLAYED_HEADER, Into, IntoFile, IntoTopic
 from standfastctl.tasks.audit.screen import clock, transaction
 
 if TYPE_CHECKING:
@@ -55,26 +56,14 @@ def main(
 ) -> int:
     """Replay, and return the exit code: 0 complete, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("replay of"), tasks.console()
-    try:
+    with ending("refill"):
         asked = read(topic, since, until, into, rate, collector)
-    except UserError as error:
-        connect.die(f"refill: {error}", code=2)
-    left = ""
-    try:
         with target_of(cluster, asked, into, yes) as target:
             try:
                 return replay(cluster, console, asked, target, rate)
-            except (StandfastError, OSError, KeyboardInterrupt):
-                left = f"; {target.left()}"
+            except BaseException as error:
+                error.add_note(target.left())
                 raise
-    except StandfastError as error:
-        connect.die(f"refill: {error}{left}", error.exit_code)
-    except OSError as error:
-        connect.die(
-            f"refill: {error}{left}\nnext: standfastctl status; then the same command again"
-        )
-    except KeyboardInterrupt:
-        connect.die(f"refill: interrupted{left}", code=130)
 
 
 def read(topic: str, since: str, until: str, into: str, rate: float, collector: str) -> Asked:
@@ -125,7 +114,8 @@ def _topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
             answer = connect.admin(cluster).list_topics(timeout=ANSWER).topics
         except KafkaException as error:
             why = error.args[0].str()
-            raise OSError(f"kafka: no broker says which topics there are: {why}") from error
+            what = f"kafka: no broker says which topics there are: {why}"
+            raise RemoteError(what, AGAIN) from error
         found |= {n: len(t.partitions) for n, t in answer.items() if t.error is None}
         if wanted <= set(found):
             break
@@ -221,7 +211,8 @@ def held_back(cluster: Cluster, log: TopicLog, asked: Asked) -> list[str]:
                 said.append(f"{asked.topic}/{number}: {transaction(Opened(**found))}")
     except KafkaException as error:
         why = error.args[0].str()
-        raise OSError(f"kafka: {asked.topic}: where its log ends is not known: {why}") from error
+        what = f"kafka: {asked.topic}: where its log ends is not known: {why}"
+        raise RemoteError(what, AGAIN) from error
     finally:
         consumer.close()
         peek.close()

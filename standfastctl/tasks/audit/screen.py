@@ -3,24 +3,54 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
 from standfast.audit.together import Audit, Opened, Partition
+from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 
-if TYPE_CHECKING:
-    from standfastctl.tasks.audit.audit import Found
-
+BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
 NAMED = 12  # ranges that are named one by one
 LISTED = 100  # with more partitions than this, the empty and healthy ones share a row
 COLOURS = {0: "bold green", 3: "bold yellow"}
+
+
+@dataclass(frozen=True)
+class Found:
+    """All collectors' audits. `unlogged` has what the ledger acknowledges and the log lacks."""
+
+    cluster: Cluster
+    audits: Mapping[str, Audit]
+    ledger: str = ""
+    acknowledged: int = 0
+    unlogged: Ranges = field(default_factory=Ranges)
+
+    def count(self, what: str) -> int:
+        """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
+        every = (p for audit in self.audits.values() for p in audit.partitions)
+        return sum(len(getattr(p, what)) for p in every)
+
+    @property
+    def unasked(self) -> bool:
+        """Whether a host could not be asked, so that the missing records are unknown."""
+        return any(audit.unasked for audit in self.audits.values())
+
+    @property
+    def code(self) -> int:
+        """The exit code: 0 whole, 3 whole but for dead letters; 1 not, or there was nothing to
+        judge, or not everything could be read.
+        """
+        good = all(audit.good for audit in self.audits.values()) and not self.unlogged
+        if not good or self.count("log") == self.count("waiting"):
+            return 1
+        return BUT_FOR_LETTERS if self.count("dead") else 0
 
 
 def show(console: Console, found: Found) -> None:

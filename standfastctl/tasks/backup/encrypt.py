@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 
+from standfastctl.errors import ToolError
+
 SECONDS = 300.0  # for gpg to find a key, and to encrypt
 AGE = ("age1", "ssh-")  # the prefixes of age's recipients
 
@@ -25,11 +27,11 @@ def encrypted(content: bytes, recipient: str) -> bytes:
     try:
         done = subprocess.run(command, input=content, capture_output=True, timeout=SECONDS)
     except FileNotFoundError:
-        raise OSError(f"{name} is not installed here: apt-get install {name}") from None
+        raise ToolError(f"{name} is not installed here: apt-get install {name}") from None
     except subprocess.TimeoutExpired:
-        raise OSError(f"{name} did not end within {SECONDS:.0f} s") from None
+        raise ToolError(f"{name} did not end within {SECONDS:.0f} s") from None
     if done.returncode or not done.stdout:
         said = " ".join(done.stderr.decode("utf-8", "replace").split())
         keys = "an age1… or ssh-… key is age's; gpg has to know any other: gpg --import"
-        raise OSError(f"{name} does not encrypt for {recipient!r}: {said}; {keys}")
+        raise ToolError(f"{name} does not encrypt for {recipient!r}: {said}; {keys}")
     return done.stdout

@@ -41,11 +41,12 @@ from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.cluster.security.identities import subject
 from standfastctl.cluster.settings.values import topic_values
 from standfastctl.cluster.words import listed, places
+from standfastctl.errors import ending
 from standfastctl.queries import ask
 from standfastctl.tasks.backup import archive, tree
 from standfastctl.tasks.backup.restore_checks import check
 from standfastctl.tasks.deploy import deploy
-from standfastctl.tasks.lock import Lock, ending
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.recovery import ensemble
 
 NONE = "none"  # in place of a file: there is no backup

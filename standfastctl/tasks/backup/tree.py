@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from standfast import clients
 from standfast.servers import registered
 from standfastctl.cluster.recovery.tree import MOMENTS
+from standfastctl.errors import RemoteError
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -114,7 +115,8 @@ def _client(servers: Iterable[str]) -> Iterator[KazooClient]:
         client.start(timeout=ANSWER)
         yield client
     except registered.errors() as error:
-        raise OSError(f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}") from error
+        what = f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}"
+        raise RemoteError(what) from error
     finally:
         client.stop()
         client.close()

@@ -9,6 +9,7 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.problems import no_such
 from standfastctl.cluster.security.identities import CLUSTER, application, applications
 from standfastctl.connect import authority
+from standfastctl.errors import RefusedError, ending
 from standfastctl.tasks.identity import look
 
 
@@ -27,19 +28,17 @@ def main(name: str, installed: bool = False) -> int:
         believed = cluster.security.authority / f"{CLUSTER}.crt"
         connect.die(f"identity {name}: it shows a password; it needs {believed} alone", code=2)
 
-    try:
+    with ending(f"identity {name}"):
         signs, seen = authority.load(cluster), look.held_by(cluster)
         if installed:
             if name not in (one.name for one in look.kept(cluster)) or not seen.machines:
-                raise OSError("--installed needs its folder here, and a machine that answers")
+                raise RefusedError("--installed needs its folder here, and a machine that answers")
             tasks.all_of(look.enroll(cluster, seen.machines, [name]))
             print(f"noted: {name} uses {signs.folder / name}")
             return 0
         look.enroll(cluster, seen.machines)  # notes what was handed out, before it is replaced
         folder = signs.kept(application(cluster, name))
         look.enroll(cluster, look.ask_machines(cluster).machines)
-    except OSError as error:
-        connect.die(f"identity {name}: {error}")
     print(folder)
     then = f"copy it to the application's machine, for that alone to read, and set {IDENTITY} to it"
     print(f"standfast: {then}; then: standfastctl identity {name} --installed", file=sys.stderr)

@@ -27,6 +27,7 @@ from standfastctl.cluster.security.identities import (
     of_machine,
 )
 from standfastctl.connect import authority, handshake
+from standfastctl.errors import RemoteError, Unreachable
 from standfastctl.tasks.identity import look, renew
 from standfastctl.tasks.maintenance import machines
 
@@ -48,7 +49,7 @@ def introduce(cluster: Cluster) -> Cluster:
     seen = look.ask_machines(cluster, "voters", "brokers", "registry")
     for name, why in seen.unasked.items():
         if why != BARE and not (seen.voter(name).complaint and seen.broker(name).complaint):
-            raise OSError(f"{name} serves, and could not be asked over SSH: {why}")
+            raise Unreachable(f"{name} serves, and could not be asked over SSH: {why}")
     held = membership.holders(seen.machines)
     if not held:
         connect.die("authority: refused: no machine shows a certificate; next: standfastctl status")
@@ -152,5 +153,5 @@ def _reload(cluster: Cluster, name: str, seen: Snapshot) -> bool:
     done = connect.ended(cluster, name, command)
     if done.exited and host.broker_id in seen.registry.brokers:
         why = done.stderr.strip().rpartition("\n")[2]
-        raise OSError(f"the broker on {name} did not reload its trust file: {why}")
+        raise RemoteError(f"the broker on {name} did not reload its trust file: {why}")
     return not done.exited

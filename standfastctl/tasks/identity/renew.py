@@ -6,7 +6,6 @@ connect to any server.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 
@@ -22,6 +21,7 @@ from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
 from standfastctl.cluster.words import listed
 from standfastctl.connect import authority, handshake
+from standfastctl.errors import ending
 from standfastctl.tasks import lock, rendered
 from standfastctl.tasks.identity import look
 from standfastctl.tasks.identity.certs import begun, show
@@ -41,14 +41,11 @@ def main(which: str) -> int:
     if not here and not there:
         known = {i.name for node in cluster.managed.values() for i in of_machine(cluster, node)}
         connect.die(f"renew {which}: no such identity{no_such(which, sorted(known))}", code=2)
-    try:
-        with lock.Lock(cluster, cluster.present, "a renewal") as held:
-            return _renew(cluster, here, there, held)
-    except (lock.Held, OSError) as error:  # OSError: for example, this controller cannot sign
-        connect.die(f"renew: {error}")
-    except KeyboardInterrupt:
-        print("standfast: renew: left at once; run it again", file=sys.stderr)
-        return 130
+    with (
+        ending("renew", f"standfastctl renew {which}".strip()),
+        lock.Lock(cluster, cluster.present, "a renewal") as held,
+    ):
+        return _renew(cluster, here, there, held)
 
 
 def chosen(cluster: Cluster, which: str) -> tuple[list[Identity], dict[str, list[Identity]]]:

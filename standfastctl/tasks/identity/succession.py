@@ -31,6 +31,7 @@ from standfastctl.cluster.security.identities import (
 )
 from standfastctl.cluster.settings.values import FEED
 from standfastctl.connect import authority
+from standfastctl.errors import RemoteError, Unreachable, ending
 from standfastctl.tasks import lock
 from standfastctl.tasks.identity import look, renew
 from standfastctl.tasks.identity import lost as recovery
@@ -59,7 +60,7 @@ def main(retire: bool, yes: bool, lost: bool = False) -> int:
     if not tasks.may(cluster, yes, "authority", END if retire else LOSS if lost else BEGIN):
         return 1
     with (
-        lock.ending("authority", again),
+        ending("authority", again),
         lock.Lock(cluster, cluster.present, "a change of authorities") as held,
     ):
         if lost:
@@ -163,7 +164,7 @@ def _settle(cluster: Cluster, installed: Collection[str] = ()) -> None:
     seen = look.held_by(cluster)
     authority.operator(cluster)
     for name, why in seen.unasked.items():
-        raise OSError(f"every machine has to take part, and {name} could not be asked: {why}")
+        raise Unreachable(f"every machine has to take part, and {name} could not be asked: {why}")
     tasks.all_of(look.enroll(cluster, seen.machines, installed))
     there = {}
     for name, machine in seen.machines.items():
@@ -172,4 +173,4 @@ def _settle(cluster: Cluster, installed: Collection[str] = ()) -> None:
             there[name] = list(lacks)
     tasks.all_of(renew.give(cluster, there))
     for why in renew.late(cluster, cluster.nodes):
-        raise OSError(why)
+        raise RemoteError(why)

@@ -7,7 +7,6 @@ steps are due, and how a machine is taken down and watched until it is well agai
 from __future__ import annotations
 
 import shlex
-import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -22,8 +21,9 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.roll.due import MACHINE, PACKAGES, WHOLE, Due
+from standfastctl.errors import ending
 from standfastctl.tasks import read_from, rendered, run_on
-from standfastctl.tasks.lock import Held, Lock
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.roll.roll import Roll
 from standfastctl.tasks.roll.step import EVERY, Stepper, Stopped, Unwell
 
@@ -51,14 +51,11 @@ def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> i
     if wait < 1:
         connect.die(f"{task}: --wait must be at least 1 second, is {wait}", code=2)
     sets = rendered(cluster)
-    try:
-        with Lock(cluster, cluster.present, f"a {task}") as lock:
-            return kind(cluster, sets, host, wait, lock).run(yes)
-    except Held as error:
-        connect.die(f"{task}: {error}")
-    except KeyboardInterrupt:
-        print(f"standfast: {task}: left at once; run it again, it goes on", file=sys.stderr)
-        return 130
+    with (
+        ending(task, f"standfastctl {task} {host}"),
+        Lock(cluster, cluster.present, f"a {task}") as lock,
+    ):
+        return kind(cluster, sets, host, wait, lock).run(yes)
 
 
 def look(

@@ -7,7 +7,6 @@ import time
 from dataclasses import replace
 
 from standfast import textfile
-from standfast.errors import UserError
 from standfast.metrics.text import parsed
 from standfast.page.sight import Config, Sight
 from standfast.timeline.events import event
@@ -17,18 +16,16 @@ from standfastctl.cluster.files.layout import PAGE, RUN, STANDFAST
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import NONSENSE
 from standfastctl.cluster.roll.commands import sh
+from standfastctl.errors import RemoteError
 from standfastctl.tasks.audit.audit import Asked
 
 METRICS = f"{{ cat {RUN}/*/metrics/*.prom 2>/dev/null || true; }}"
 UNKNOWN = (2, 127)  # exit codes: no such subcommand, no such program
 
 
-def moment(task: str, since: str) -> float:
-    """Return --since in Unix seconds. Exit with 2 if it is no time in the past."""
-    try:
-        return (Asked.of("", since or "?", "").since or 0) / 1000
-    except UserError as error:
-        connect.die(f"{task}: {error}", code=2)
+def moment(since: str) -> float:
+    """Return --since in Unix seconds. Raises UserError if it is no time in the past."""
+    return (Asked.of("", since or "?", "").since or 0) / 1000
 
 
 def config(cluster: Cluster) -> Config:
@@ -61,14 +58,14 @@ def _ask(cluster: Cluster, name: str, since: float) -> Sight:
         command = sh(f"{STANDFAST} page {PAGE} --since {since}")
     done = connect.ended(cluster, name, command)
     if done.exited in UNKNOWN:
-        raise OSError(f"{name}: it has no Standfast, or an earlier one: standfastctl deploy")
+        raise RemoteError(f"{name}: it has no Standfast, or an earlier one: standfastctl deploy")
     if done.exited:
-        raise OSError(f"{name}: {done.stderr.strip().rpartition(chr(10))[2]}")
+        raise RemoteError(f"{name}: {done.stderr.strip().rpartition(chr(10))[2]}")
     first, _, metrics = done.stdout.partition("\n")
     try:
         if name in cluster.monitors:
             return Sight.of(json.loads(first))
         events = [event(at, kind, sentence, name) for at, kind, sentence in json.loads(first)]
     except (ValueError, KeyError, TypeError) as error:
-        raise OSError(f"{name}: {NONSENSE} ({error})") from None
+        raise RemoteError(f"{name}: {NONSENSE} ({error})") from None
     return Sight(since, time.time(), list(parsed(metrics, host=name)), events)

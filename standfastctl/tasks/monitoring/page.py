@@ -20,7 +20,7 @@ def main(since: str, into: str) -> int:
     """Write the page, and print its address. Return 0 whatever the cluster's state. Exit with 1 if
     the file cannot be written.
     """
-    began = gather.moment("page", since)
+    began = gather.moment(since)
     cluster = connect.begin("page of")
     try:
         print(write(cluster, began, Path(into) if into else None))

@@ -16,6 +16,7 @@ from standfastctl.cluster.files import layout
 from standfastctl.cluster.files.render import sha256
 from standfastctl.cluster.files.templating import environment
 from standfastctl.cluster.model import Cluster
+from standfastctl.errors import RemoteError
 from standfastctl.tasks.monitoring import redact
 
 SECONDS = 45.0  # an attempt may take ten, and wait behind others
@@ -45,7 +46,7 @@ def send(cluster: Cluster, name: str, cause: str) -> None:
     wanted = template.render(cluster=cluster, machine=cluster.machines[name], layout=layout)
     live = connect.ended(cluster, name, f"sha256sum {layout.SETS}/alert/current/alert.toml")
     if not live.stdout.startswith(sha256(wanted)):
-        raise OSError(
+        raise RemoteError(
             f"{name}: does not run the inventory's `alert:` yet: standfastctl deploy, "
             "standfastctl roll"
         )
@@ -57,10 +58,10 @@ def send(cluster: Cluster, name: str, cause: str) -> None:
         for _ in turns(SECONDS, every=0.5):
             if found := outcome.search(connect.run(cluster, name, LOG)):
                 if found[1]:
-                    raise OSError(f"{name}: not delivered: {found[1]}")
+                    raise RemoteError(f"{name}: not delivered: {found[1]}")
                 return
         look = "systemctl status standfast-alert"
-        raise OSError(f"{name}: not delivered within {SECONDS:.0f} s: {look} there")
+        raise RemoteError(f"{name}: not delivered within {SECONDS:.0f} s: {look} there")
     finally:
         with suppress(OSError):  # without its end, the alarm expires after an hour
             connect.run(cluster, name, _log(f"over {cause}: the test has ended"))

@@ -64,7 +64,7 @@ def main(since: str, into: str) -> int:
     """Write the archive, and print its path. Return 0 even if machines are dead: the archive names
     them. Exit with 1 if no archive can be made.
     """
-    began = gather.moment("support", since)
+    began = gather.moment(since)
     cluster = connect.begin("support archive of")
     name = f"support-{cluster.name}-{time.strftime('%Y%m%d-%H%M%S')}"
     path = Path(into) if into else PROJECT / "build" / f"{name}.tar.gz"
@@ -102,7 +102,7 @@ def texts(cluster: Cluster, since: float, secrets: set[str]) -> dict[str, str]:
     unread = [f"not read: {why}" for why in dict.fromkeys((*sight.complaints, *failed))]
     for line in unread:
         print(f"standfast: {line}", file=sys.stderr)
-    about = [f"{cluster.name}, revision {lock.revision()}, by {lock.me()}", seen["headline"]]
+    about = [f"{cluster.name}, {lock.revision()}, by {lock.me()}", seen["headline"]]
     lines = timeline.lines(cluster, merged(sight.events))
     inventory = yaml.safe_load(cluster.path.read_text("utf-8"))  # a comment may hold anything
     return {

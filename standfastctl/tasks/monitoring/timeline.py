@@ -26,7 +26,7 @@ STYLES = {
 
 def main(since: str, as_json: bool) -> int:
     """Print the timeline. Return 0, or 1 if a machine could not be read."""
-    began = gather.moment("timeline", since)
+    began = gather.moment(since)
     cluster = connect.begin("timeline of")
     sight = gather.sight(cluster, began)
     events = merged(sight.events)

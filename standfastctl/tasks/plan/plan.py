@@ -45,6 +45,7 @@ from standfastctl.cluster.plan.last_stand import STANDS
 from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.plan.steps import Change, Step
 from standfastctl.connect import allow
+from standfastctl.errors import INTERRUPTED, ending
 from standfastctl.queries import ask
 from standfastctl.tasks import console, rendered
 from standfastctl.tasks.plan import try_clients
@@ -64,12 +65,13 @@ NOTHING = "nothing to do: every host has what the inventory asks for, and runs i
 def main(as_json: bool) -> int:
     """Plan, print it, and return the exit code."""
     try:
-        cluster = connect.begin("plan for")
-        try_clients.check(cluster)
-        sets = rendered(cluster)
-    except SystemExit:  # the error is printed; exit 2 would mean that there is something to do
-        return 1
-    seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
+        with ending("plan"):
+            cluster = connect.begin("plan for")
+            try_clients.check(cluster)
+            sets = rendered(cluster)
+            seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
+    except SystemExit as end:  # the error is printed; 2 would mean that there is something to do
+        return INTERRUPTED if end.code == INTERRUPTED else 1
     found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
     if as_json:
         print(json.dumps(as_object(cluster, found), indent=2))

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from standfastctl import connect, tasks
 from standfastctl.cluster.reassignment.spread import spread
+from standfastctl.errors import ending
 from standfastctl.tasks.deploy import deploy
 from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.reassignment import guardians
-from standfastctl.tasks.reassignment.ending import ending, rate_of
 from standfastctl.tasks.reassignment.movement import Movement, planner
 from standfastctl.tasks.reassignment.screen import show
+from standfastctl.tasks.reassignment.throttle import rate_of
 from standfastctl.tasks.recovery import ensemble
 
 
@@ -20,7 +21,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
     there = cluster.there(cluster.hosts)
     ensemble.chosen(cluster, "add", host, there)
     movement = Movement(cluster, console, planner(spread, there.values()), rate_of("add", rate))
-    with ending("add", host):
+    with ending("add", f"standfastctl add {host}"):
         seen = movement.look()
         bare = cluster.hosts[host].broker_id not in seen.registry.brokers
         if bare:

@@ -27,6 +27,7 @@ from standfastctl.cluster.reassignment.steps import copied, step, too_few, too_f
 from standfastctl.cluster.roll import gates
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import places
+from standfastctl.errors import RemoteError
 from standfastctl.queries import ask
 from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.reassignment import guardians
@@ -90,7 +91,7 @@ class Movement:
     def planned(self, seen: Snapshot) -> list[Move]:
         """Return the moves that are left. Raises Stopped if a disk would not hold them."""
         if why := seen.registry.complaint or seen.topics.complaint:
-            raise OSError(why)
+            raise RemoteError(why)
         disks = self.disks(seen.registry.brokers)
         sizes = Counter[Place]()
         for disk in disks.values():
@@ -177,8 +178,10 @@ class Movement:
                 wanted = {(move.of.topic, move.of.number): move.to for move in moves}
                 reassignments.begin(self._brokers(), wanted)
                 self.wait(filled, progress)
-            except BaseException:
+            except BaseException as error:
                 reassignments.begin(self._brokers(), dict.fromkeys(filled))
+                if isinstance(error, KeyboardInterrupt):
+                    error.add_note("what was half-way is taken back")
                 raise
 
     def wait(

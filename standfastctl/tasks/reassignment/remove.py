@@ -12,11 +12,12 @@ from standfastctl.cluster.reassignment.guards import votes
 from standfastctl.cluster.reassignment.spread import drain
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.voters.commands import stop_for_good
+from standfastctl.errors import RemoteError, ending
 from standfastctl.queries import ask
 from standfastctl.tasks.lock import Lock
-from standfastctl.tasks.reassignment.ending import ending, rate_of
 from standfastctl.tasks.reassignment.movement import Movement, planner
 from standfastctl.tasks.reassignment.screen import show
+from standfastctl.tasks.reassignment.throttle import rate_of
 from standfastctl.tasks.recovery import ensemble
 
 STOP = 180.0  # seconds for its services to end
@@ -42,7 +43,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
                     "standfastctl move-voter")  # fmt: skip
     plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
-    with ending("remove", host):
+    with ending("remove", f"standfastctl remove {host}"):
         _refuse_a_voter(cluster, leaving)
         seen = movement.look()
         moves = movement.planned(seen)
@@ -101,10 +102,10 @@ def _stop(movement: Movement, host: str, clean: bool) -> None:
         there = connect.run(cluster, host, sh(f"ls {SETS} 2>/dev/null || true")).split()
     except OSError as error:
         if why := _runs(movement, host):
-            raise OSError(f"{error}\nits broker is drained, but not stopped: {why}") from None
+            raise RemoteError(f"{error}\nits broker is drained, but not stopped: {why}") from None
         if clean:
             hint = "if it is dead for good, leave --clean out"
-            raise OSError(f"{error}\nnothing was deleted there; {hint}") from None
+            raise RemoteError(f"{error}\nnothing was deleted there; {hint}") from None
         console.print(f"{error}\n{host} must stay off, or be wiped")
         return
     for service, unit in reversed(cluster.units(host).items()):

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 
+from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.reassignment.throttle import (
@@ -23,6 +24,7 @@ from standfastctl.cluster.reassignment.throttle import (
     limited_topics,
     limits,
 )
+from standfastctl.cluster.sizes import parse_size
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.dynamic import Declined, alter, alter_topic
 
@@ -94,3 +96,11 @@ def _together(changes: Iterable[Callable[[], None]]) -> list[str]:
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
         return [why for why in pool.map(make, changes) if why]
+
+
+def rate_of(task: str, text: str) -> int:
+    """Parse --rate into bytes per second. Exit with 2 if it is no size."""
+    try:
+        return parse_size(text)
+    except ValueError as error:
+        connect.die(f"{task}: --rate {error}, is {text}", code=2)

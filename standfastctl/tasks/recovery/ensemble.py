@@ -17,6 +17,7 @@ from standfastctl.cluster.model import Cluster, Host, Voter
 from standfastctl.cluster.observed.seen import Narrowed
 from standfastctl.cluster.recovery.ensemble import Refused, Sight, sight
 from standfastctl.cluster.roll.commands import tool
+from standfastctl.errors import RemoteError
 
 LOOK = 20.0  # seconds for a machine to read its ZooKeeper data
 STEP = 120.0  # seconds for one step on a machine: a voter is stopped, its data copied
@@ -25,7 +26,7 @@ SERVING = 60.0  # seconds for a voter to serve after its start
 EVERY = 0.5
 
 
-class NoQuorum(OSError):
+class NoQuorum(RemoteError):
     """No ZooKeeper serves; `next` is the line that says what to do."""
 
     def __init__(self, hosts: Sequence[str]) -> None:
@@ -124,7 +125,7 @@ def until(there: Callable[[], str], seconds: float, what: str) -> None:
     for _ in turns(seconds, EVERY):
         if not (why := there()):
             return
-    raise OSError(f"waited {seconds:.0f} s in vain for {what}: {why}")
+    raise RemoteError(f"waited {seconds:.0f} s in vain for {what}: {why}")
 
 
 def refuse(task: str, refused: Refused) -> NoReturn:

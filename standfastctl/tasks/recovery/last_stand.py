@@ -32,7 +32,8 @@ from standfastctl.cluster.recovery.ensemble import (
     record_of,
 )
 from standfastctl.cluster.words import Places, listed, places
-from standfastctl.tasks.lock import Lock, ending
+from standfastctl.errors import RefusedError, ending
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.recovery.fence import switch_off
 
@@ -68,7 +69,8 @@ def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> Non
     intact = (name for name in holders if not seen[name].fault)
     plan = last_stand(cluster, next(intact, holders[0]), counted)
     if isinstance(plan, Refused) or plan.dead:
-        raise OSError(plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer")
+        what = plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer"
+        raise RefusedError(what)
     console.print(
         f"ZooKeeper goes on with the data of {listed(plan.voters)}. What was acknowledged while "
         "no surviving broker was in sync is lost: standfastctl audit --ledger names it"

@@ -17,7 +17,8 @@ from standfast.servers import questions
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.recovery.ensemble import Refused, Sight, following, record_of, rejoin
-from standfastctl.tasks.lock import Lock, ending
+from standfastctl.errors import ending
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.recovery import ensemble
 
 IN_SYNC = 600.0  # seconds for a broker to have fetched what it missed

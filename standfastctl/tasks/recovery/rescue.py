@@ -29,6 +29,7 @@ from standfastctl.cluster.recovery.partitions import (
 )
 from standfastctl.cluster.roll.commands import tool
 from standfastctl.cluster.words import Places, listed
+from standfastctl.errors import RefusedError, RemoteError, ending
 from standfastctl.tasks import lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.recovery.screen import last_chance, show
@@ -45,14 +46,8 @@ def main(elect: str, gone: str, yes: bool) -> int:
     wrong usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("rescue of"), tasks.console()
-    try:
+    with ending("rescue", "standfastctl rescue"):
         return _rescue(cluster, console, elect, gone, yes)
-    except ensemble.NoQuorum as error:
-        connect.die(f"rescue: {error}\nnext: {error.next}")
-    except OSError as error:
-        connect.die(f"rescue: {error}\nnext: standfastctl rescue")
-    except KeyboardInterrupt:
-        connect.die("rescue: interrupted; standfastctl rescue shows what is left", code=130)
 
 
 def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool) -> int:
@@ -151,7 +146,7 @@ def _partitions(
         alive = {int(number) for number in client.get_children("/brokers/ids")}
     except registered.errors() as error:
         why = str(error) or type(error).__name__
-        raise OSError(f"ZooKeeper does not say which partitions there are: {why}") from error
+        raise RemoteError(f"ZooKeeper does not say which partitions there are: {why}") from error
     finally:
         client.stop()
         client.close()
@@ -234,13 +229,13 @@ def _name(cluster: Cluster, one: Stranded, plan: Election) -> None:
         if after != state and not (better or gone):
             client.set(path, json.dumps(after).encode(), stat.version)
     except registered.errors() as error:
-        raise OSError(f"{one.name}: ZooKeeper did not take it: {error!r}") from error
+        raise RemoteError(f"{one.name}: ZooKeeper did not take it: {error!r}") from error
     finally:
         client.stop()
         client.close()
     if better or gone:  # things may have changed while the operator was being asked
         now = f"broker {min(better)} is back" if better else f"the broker on {plan.host} is gone"
-        raise OSError(f"{one.name}: {now}, and nothing was changed")
+        raise RefusedError(f"{one.name}: {now}, and nothing was changed")
 
 
 def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:

@@ -17,6 +17,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.replace import decide
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.words import listed
+from standfastctl.errors import ToolError
 from standfastctl.paths import PROJECT
 from standfastctl.tasks.recovery.fence import switch_off
 
@@ -30,8 +31,9 @@ def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str
     """
     console.print(f"{listed(names)}: is it fit for what is promised?")
     install = (
-        "command -v python3 >/dev/null || { apt-get -q update && DEBIAN_FRONTEND=noninteractive"
-        " apt-get -qy --no-install-recommends install python3; } >/dev/null"
+        "command -v python3 >/dev/null || { apt-get -q --error-on=any update &&"
+        " DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install python3; }"
+        " >/dev/null"
     )
     tasks.all_of(tasks.run_on(cluster, names, sh(install), PYTHON))
     command = [sys.executable, "-m", "standfastctl.verify.preflight", "--json"]
@@ -39,7 +41,7 @@ def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str
     try:
         found = json.loads(done.stdout)
     except ValueError:
-        raise OSError(f"the preflight says: {done.stderr.strip()}") from None
+        raise ToolError(f"the preflight says: {done.stderr.strip()}") from None
     wrong = [r for r in found if r["machine"] in names and r["outcome"] == "failed"]
     for result in wrong:
         console.print(f"{result['machine']}: {result['check']}: {result['text']}")

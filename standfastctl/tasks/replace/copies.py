@@ -11,6 +11,7 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.snapshot import topics
 from standfastctl.cluster.replace.progress import Progress, progress
+from standfastctl.errors import RemoteError
 from standfastctl.queries import ask
 
 EVERY = 2.0  # seconds between two looks
@@ -40,7 +41,7 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
                 console.print(f"{host.name}: {now.sentence(first, said - began)}")
         if time.monotonic() - moved > STILL:
             where = f"journalctl -u kafka.service on {host.name}"
-            raise OSError(
+            raise RemoteError(
                 f"its copies have stood still for {STILL:.0f} s: standfastctl status; {where}"
             )
         time.sleep(EVERY)

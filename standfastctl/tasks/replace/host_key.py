@@ -13,6 +13,7 @@ from standfast import textfile
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.replace.known_hosts import fingerprint, renewed
+from standfastctl.errors import Unreachable
 
 SECONDS = 20.0  # for ssh to show the machine's key
 WHERE = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
@@ -73,7 +74,7 @@ def offered(cluster: Cluster, name: str) -> str:
             said = f"no answer within {SECONDS:.0f} s"
         if taken.exists():
             return taken.read_text().splitlines()[0]
-    raise OSError(f"the new {name} does not answer over SSH ({said}): is it switched on?")
+    raise Unreachable(f"the new {name} does not answer over SSH ({said}): is it switched on?")
 
 
 def _known(cluster: Cluster, name: str) -> list[str]:

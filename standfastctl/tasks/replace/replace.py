@@ -29,19 +29,19 @@ from standfastctl.cluster.replace import decide
 from standfastctl.cluster.replace.route import Route, Wait, command, hopeless, route
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.words import listed, places
+from standfastctl.errors import RemoteError, ending
 from standfastctl.paths import PROJECT
 from standfastctl.queries import ask
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit import refill
 from standfastctl.tasks.audit.screen import show
 from standfastctl.tasks.deploy import Part, deploy
-from standfastctl.tasks.lock import Held, Lock, me
-from standfastctl.tasks.reassignment.ending import rate_of
-from standfastctl.tasks.reassignment.throttle import lift, throttled
+from standfastctl.tasks.lock import Lock, me
+from standfastctl.tasks.reassignment.throttle import lift, rate_of, throttled
 from standfastctl.tasks.recovery import ensemble, rejoin, rescue
 from standfastctl.tasks.recovery.last_stand import narrow_to
 from standfastctl.tasks.replace import arrival, copies, host_key
-from standfastctl.tasks.roll.dynamic import Declined, elect_preferred
+from standfastctl.tasks.roll.dynamic import elect_preferred
 from standfastctl.tasks.roll.roll import Roll
 
 GONE = 30.0  # seconds for the old machine's sessions to end
@@ -61,15 +61,9 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
             connect.die(f"replace: {name} {why}", code=2)
         ensemble.chosen(cluster, "replace", name, cluster.present)
     limit, again = rate_of("replace", rate), command(names, cluster.without, discard)
-    try:
+    with ending("replace", again):
         lock = Lock(cluster, cluster.present, "a replacement")
         return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)
-    except Held as error:
-        connect.die(f"replace: {error}")
-    except (OSError, Declined) as error:
-        connect.die(f"replace: {error}\nnext: {again} goes on from here")
-    except KeyboardInterrupt:
-        connect.die(f"replace: interrupted; {again} goes on from here", code=130)
 
 
 class Replacement:
@@ -103,7 +97,7 @@ class Replacement:
         new = [name for name in todo if name in losses.never_deployed(self.cluster, seen)]
         for name in (name for name in todo if name not in new):
             if why := seen.silence(name):
-                raise OSError(f"{name}: {why}")
+                raise RemoteError(f"{name}: {why}")
             self.console.print(f"{name}: Standfast runs there, and no replacement is under way")
             self.names.remove(name)
         if not self.names:
@@ -123,7 +117,7 @@ class Replacement:
         if how is Route.JOIN:
             return self.join()
         if how is Route.NARROW:
-            raise OSError("the narrowed ensemble has lost its leader")
+            raise RemoteError("the narrowed ensemble has lost its leader")
         self.put_voters_aside()
         if how is Route.RESTORE:
             deploy(self.cluster, part=Part.FILES)
@@ -157,7 +151,7 @@ class Replacement:
             # Kafka writes a topic's settings whole: removing the throttle could undo the guardian.
             seen = self.settle()
         if left := lift(self.cluster):
-            raise OSError(f"whether a limit for its copies is left is not known: {left[0]}")
+            raise RemoteError(f"whether a limit for its copies is left is not known: {left[0]}")
         whole = not (last_stand(seen) or narrowed(seen.machines.values()))
         if whole:
             self.deploy(Part.ALL)
@@ -249,7 +243,7 @@ class Replacement:
             elect_preferred(self.cluster, seen.topics)
             if not (lacks := decide.unsettled(self.cluster, self.names, seen)):
                 return seen
-        raise OSError(f"waited {SETTLES:.0f} s in vain for {listed(self.names)}: {lacks}")
+        raise RemoteError(f"waited {SETTLES:.0f} s in vain for {listed(self.names)}: {lacks}")
 
     def sinks(self) -> int:
         """Report and refill the records lost with the hosts' parts of each sink. Return 0 or 1."""
@@ -261,7 +255,7 @@ class Replacement:
                 found = auditing.audit(self.cluster, name)
             show(self.console, found)
             if found.audits[name].unasked:
-                raise OSError(f"not every host could be asked what {name} lacks")
+                raise RemoteError(f"not every host could be asked what {name} lacks")
             if missing := found.count("missing"):
                 self.say(f"{missing:,} records of {name} went with its disk; the log has them")
                 code = refill.bring_all(self.cluster, self.console, found, missing, 0.0) or code

@@ -9,9 +9,10 @@ from standfast.servers.ask_kafka import words
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import TopicsSeen
+from standfastctl.errors import CommandError
 
 
-class Declined(Exception):
+class Declined(CommandError):
     """Kafka did not accept a setting. The message is Kafka's reason."""
 
 

@@ -19,9 +19,10 @@ from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.stale import stale
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import listed
+from standfastctl.errors import ending
 from standfastctl.queries import ask
 from standfastctl.tasks import agreed, console, read_from, rendered, split
-from standfastctl.tasks.lock import Held, Lock
+from standfastctl.tasks.lock import Lock
 
 LEFT = Path(__file__).with_name("left.py")
 
@@ -32,28 +33,23 @@ def main(yes: bool) -> int:
     """
     cluster = connect.begin("prune")
     sets = rendered(cluster)
-    try:
-        with Lock(cluster, cluster.present, "a prune"):
-            wrong = old(cluster, cluster.there(cluster.managed))
-            there, ill, unasked = _look(cluster, sets)
-            wrong |= {name: f"{name}: {why}" for name, why in unasked.items()}
-            if not there:
-                print("nothing more to remove")
-            elif cluster.without:
-                print(f"what was put aside stays until {listed(sorted(cluster.without))} is back")
-            elif ill:
-                wrong["aside"] = f"what was put aside stays while the cluster is ill: {ill[0]}"
-            elif _agreed(there, yes):
-                if not yes and _look(cluster, sets)[:2] != (there, []):
-                    connect.die(
-                        "prune: the cluster changed while the question was open, so what was put "
-                        "aside stays\nnext: standfastctl prune"
-                    )
-                wrong |= _remove(cluster, {name: list(paths) for name, paths in there.items()})
-    except Held as error:
-        connect.die(f"prune: {error}")
-    except KeyboardInterrupt:
-        connect.die("prune: interrupted; what is left is removed by the next", code=130)
+    with ending("prune", "standfastctl prune"), Lock(cluster, cluster.present, "a prune"):
+        wrong = old(cluster, cluster.there(cluster.managed))
+        there, ill, unasked = _look(cluster, sets)
+        wrong |= {name: f"{name}: {why}" for name, why in unasked.items()}
+        if not there:
+            print("nothing more to remove")
+        elif cluster.without:
+            print(f"what was put aside stays until {listed(sorted(cluster.without))} is back")
+        elif ill:
+            wrong["aside"] = f"what was put aside stays while the cluster is ill: {ill[0]}"
+        elif _agreed(there, yes):
+            if not yes and _look(cluster, sets)[:2] != (there, []):
+                connect.die(
+                    "prune: the cluster changed while the question was open, so what was put "
+                    "aside stays\nnext: standfastctl prune"
+                )
+            wrong |= _remove(cluster, {name: list(paths) for name, paths in there.items()})
     if wrong:
         connect.die("\n".join(f"prune: {why}" for why in wrong.values()))
     return 0

@@ -23,6 +23,7 @@ from standfastctl.cluster.roll.due import Due, due, following, not_staged
 from standfastctl.cluster.roll.without import held_back, waits
 from standfastctl.cluster.status.explain import open_ports, serves, unreached
 from standfastctl.cluster.words import listed
+from standfastctl.errors import ending
 from standfastctl.queries import ask
 from standfastctl.tasks import agreed, rendered
 from standfastctl.tasks.lock import Held, Lock
@@ -41,16 +42,8 @@ def main(only: str, yes: bool, wait: int) -> int:
     if wait < 1:
         connect.die(f"roll: --wait must be at least 1 second, is {wait}", code=2)
     sets = rendered(cluster)
-    try:
-        with Lock(cluster, cluster.present, "a roll") as lock:
-            return Roll(cluster, sets, chosen, wait, lock).run(yes)
-    except Held as error:
-        connect.die(f"roll: {error}")
-    except KeyboardInterrupt:
-        print(
-            "standfast: roll: left at once; `standfastctl roll` goes on from here", file=sys.stderr
-        )
-        return 130
+    with ending("roll", Roll.again), Lock(cluster, cluster.present, "a roll") as lock:
+        return Roll(cluster, sets, chosen, wait, lock).run(yes)
 
 
 def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:

@@ -21,6 +21,7 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll import commands, gates
 from standfastctl.cluster.roll.due import Due
+from standfastctl.errors import CommandError
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.dynamic import Declined, alter, elect_preferred
 from standfastctl.tasks.roll.journal import Journal
@@ -53,12 +54,16 @@ ASKED = {
 }
 
 
-class Stopped(Exception):
+class Stopped(CommandError):
     """The roll must stop. The message says why, and `findings` has the details."""
 
     def __init__(self, sentence: str, findings: Sequence[Finding] = ()) -> None:
         super().__init__(sentence)
         self.findings = list(findings)
+
+    def report(self) -> str:
+        """Return the message, and a line for each finding."""
+        return "\n".join([f"stopped: {self}", *map(str, self.findings)])
 
 
 class Unwell(Stopped):

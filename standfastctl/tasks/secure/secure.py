@@ -24,10 +24,11 @@ from standfastctl.cluster.security.identities import subject
 from standfastctl.cluster.words import listed
 from standfastctl.connect import authority
 from standfastctl.connect.inventory import SECURING, become_operator, note
+from standfastctl.errors import RefusedError, Unreachable, ending
 from standfastctl.queries import ask
 from standfastctl.tasks.backup import tree
 from standfastctl.tasks.deploy import deploy
-from standfastctl.tasks.lock import Held, Lock, ending
+from standfastctl.tasks.lock import Held, Lock
 from standfastctl.tasks.roll.roll import Roll
 from standfastctl.tasks.roll.screen import since
 
@@ -122,12 +123,12 @@ def learn(cluster: Cluster, seen: Snapshot) -> None:
 def _standing(cluster: Cluster, seen: Snapshot) -> set[Securing]:
     """The stages that the machines have. Raises OSError where one cannot say."""
     for name, why in seen.unasked.items():
-        raise OSError(f"every machine has to take part, and {name} could not be asked: {why}")
+        raise Unreachable(f"every machine has to take part, and {name} could not be asked: {why}")
     plain = next(filter(None, map(stages.plain_port, seen.machines.values())), 0)
     found = set()
     for name, machine in seen.machines.items():
         if (stage := stages.reached(machine)) is None:
-            raise OSError(f"nothing runs on {name} yet: standfastctl deploy")
+            raise RefusedError(f"nothing runs on {name} yet: standfastctl deploy")
         found.add(stages.noted(machine) or Securing(stage, plain, cluster.ports.kafka))
     return found
 
@@ -180,7 +181,8 @@ def _before(cluster: Cluster, move: Securing) -> None:
         closes = cluster.kafka_ports
     if closes and (still := callers(cluster, closes)):
         at = f"port {listed(map(str, closes))}"
-        raise OSError(f"refused: {at} still serves {listed(still)}: move or stop these clients")
+        what = f"refused: {at} still serves {listed(still)}: move or stop these clients"
+        raise RefusedError(what)
     if move.back and move.stage in (Stage.OWN_CLIENTS, Stage.BROKERS_ACCEPT):
         _open(cluster)
 

@@ -3,28 +3,41 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from standfastctl.cluster.model import AIDES, WITNESSED
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import AIDES, WITNESSED, Cluster
+from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.settings.values import demand
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.status.overview import WRITTEN, HostView, Lag, Overview, Process
+from standfastctl.cluster.status.verdict import Verdict
 from standfastctl.cluster.words import listed
-
-if TYPE_CHECKING:
-    from standfastctl.tasks.status.status import Status
 
 COLOURS = {"full": "green", "degraded": "yellow", "last stand": "bold red", "down": "bold red"}
 BAD, DOUBT, QUIET = "bold red", "yellow", "dim"
 UNKNOWN = Text("?", DOUBT)
 UPTIME = "up (restarts)"
 SHOWN = 8  # causes at most, so that the status fits one screen
+
+
+@dataclass(frozen=True)
+class Status:
+    """One look at a cluster. `unrendered` says why the due steps are unknown, or is ""."""
+
+    cluster: Cluster
+    at: float
+    verdict: Verdict
+    overview: Overview
+    steps: Mapping[tuple[str, str], Due]
+    missing: Mapping[tuple[str, str], FileSet]
+    unrendered: str
 
 
 def screen(status: Status, width: int) -> RenderableType:

@@ -26,10 +26,9 @@ bytes, times seconds.
 from __future__ import annotations
 
 import json
-import sys
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from typing import Any, NoReturn
 
 from rich.console import Console
@@ -42,52 +41,32 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
-from standfastctl.cluster.roll.due import Due, due, not_staged
-from standfastctl.cluster.status.overview import Overview, overview
-from standfastctl.cluster.status.verdict import Verdict, verdict
+from standfastctl.cluster.roll.due import due, not_staged
+from standfastctl.cluster.status.overview import overview
+from standfastctl.cluster.status.verdict import verdict
+from standfastctl.errors import ending
 from standfastctl.queries import ask
-from standfastctl.tasks.status.screen import screen
+from standfastctl.tasks.status.screen import Status, screen
 
 EVERY = 2.0  # seconds from one look to the next
 Sets = Mapping[str, Sequence[FileSet]]
 
 
-@dataclass(frozen=True)
-class Status:
-    """One look at a cluster. `unrendered` says why the due steps are unknown, or is ""."""
-
-    cluster: Cluster
-    at: float
-    verdict: Verdict
-    overview: Overview
-    steps: Mapping[tuple[str, str], Due]
-    missing: Mapping[tuple[str, str], FileSet]
-    unrendered: str
-
-
 def main(as_json: bool, watch: bool, wait: float = LONGEST) -> int:
     """Show the status. Return the exit code: 0 full, 1 anything else, 130 Ctrl-C."""
-    code = 1
     if wait <= 0:
         connect.die("status: --wait must be seconds above 0", code=2)
-    try:
-        cluster = connect.begin("status of")
-        sets, why = rendered(cluster)
-        if watch:
-            _watch(cluster, sets, why, as_json, wait)
-        status = look(cluster, sets, why, wait)
-        code = 0 if status.verdict.state == "full" else 1
+    cluster = connect.begin("status of")
+    sets, why = rendered(cluster)
+    if watch:
+        _watch(cluster, sets, why, as_json, wait)
+    status = look(cluster, sets, why, wait)
+    code = 0 if status.verdict.state == "full" else 1
+    with ending("status", closed=code):
         if as_json:
-            print(json.dumps(as_object(status), indent=1), flush=True)
+            print(json.dumps(as_object(status), indent=1))
         else:
             show(tasks.console(), status)
-    except KeyboardInterrupt:
-        return 130
-    except BrokenPipeError:  # `fab status | head`
-        sys.stdout = None
-    except OSError as error:
-        sys.stdout = None
-        connect.die(f"status: it cannot be written: {error.strerror}")
     return code
 
 

@@ -20,9 +20,10 @@ from standfastctl.cluster.recovery.ensemble import Refused
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.voters import between, commands
 from standfastctl.cluster.voters.steps import Voters, members, steps
+from standfastctl.errors import ending
 from standfastctl.queries import ask
 from standfastctl.tasks.deploy import deploy
-from standfastctl.tasks.lock import Lock, ending
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.roll.roll import Roll
 from standfastctl.tasks.voters.before import refusal, show

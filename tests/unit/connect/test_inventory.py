@@ -17,7 +17,7 @@ from tests.unit import verify_base
 def anew(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """The lab's inventory, read in each test, and nobody in its network."""
     monkeypatch.delenv("INVENTORY", raising=False)
-    monkeypatch.setattr(inventory, "enter", lambda _: None)
+    monkeypatch.setattr("standfastctl.lab.machine.enter", lambda _: None)
     read_anew()
     yield
     read_anew()
@@ -82,3 +82,11 @@ def test_no_file_depends_on_who_is_left_out() -> None:
     """Or all others would be due a restart, only because one machine is down."""
     for name in verify_base.lab().present:
         assert verify_base.sets(name, frozenset({"kafka2"})) == verify_base.sets(name), name
+
+
+def test_outside_a_checkout_there_is_no_default_inventory(monkeypatch, capsys):
+    monkeypatch.setattr(inventory, "INSTALLED", True)
+    with pytest.raises(SystemExit) as end:
+        connect.cluster()
+    assert end.value.code == 2
+    assert "--inventory FILE, or make one: standfastctl init" in capsys.readouterr().err

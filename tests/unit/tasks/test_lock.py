@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from roles import before
-from standfastctl import connect, tasks
+from standfastctl import __version__, connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks import lock
 from standfastctl.tasks.lock import Held, Lock
@@ -174,3 +174,16 @@ def test_an_answer_counts_only_if_the_lock_outlasted_the_question(sessions, monk
         assert tasks.agreed("prune", "Remove it?")  # one session is left
         with pytest.raises(SystemExit):
             tasks.agreed("prune", "Remove it?")
+
+
+def test_a_projects_commit_is_not_taken_for_standfasts_and_git_is_optional(tmp_path, monkeypatch):
+    git = tmp_path / "git"
+    git.write_text("#!/bin/sh\necho 1f\n")
+    git.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    revision, version = lock.revision.__wrapped__, f"Standfast {__version__}"
+    assert revision() == f"{version}, revision 1f"
+    monkeypatch.setattr(lock, "PROJECT", tmp_path)
+    assert revision() == f"{version}, project revision 1f"
+    git.unlink()
+    assert revision() == version

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from standfast.audit import refill
+from standfast.audit import refill, refill_command
 from standfast.audit.audit import Span, Topic, _partition, highest, merge
 from standfast.audit.together import Audit, Partition, together
 from standfast.collect.config import Config, SinkConfig
@@ -327,7 +327,7 @@ def config(tmp_path: Path) -> Config:
 
 
 def test_the_offsets_are_read(tmp_path: Path) -> None:
-    found = refill.read(json.dumps({"trades": {"0": [[1, 2], [5, 5]]}}), config(tmp_path))
+    found = refill_command.read(json.dumps({"trades": {"0": [[1, 2], [5, 5]]}}), config(tmp_path))
     assert found == {"trades": {0: Ranges([(1, 2), (5, 5)])}}
 
 
@@ -342,7 +342,7 @@ def test_the_offsets_are_read(tmp_path: Path) -> None:
 )
 def test_offsets_that_are_none_are_refused(text: str, says: str, tmp_path: Path) -> None:
     with pytest.raises(UserError, match=says):
-        refill.read(text, config(tmp_path))
+        refill_command.read(text, config(tmp_path))
 
 
 def test_ranges_that_lie_near_each_other_are_read_in_one_go() -> None:

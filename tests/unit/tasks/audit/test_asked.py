@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from standfastctl import connect
+from standfastctl.errors import ending
 from standfastctl.tasks.audit import audit
 from tests.unit.verify_base import lab
 
@@ -30,7 +31,7 @@ def test_an_audit_of_nothing(
     words: dict[str, str], says: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     asked = {"collector": "", "topic": "", "since": "", "until": "", "ledger": ""} | words
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as ended, ending("audit"):
         audit.main(**asked, as_json=False)
     assert ended.value.code == 2
     assert says in capsys.readouterr().err
