@@ -1,8 +1,8 @@
 # The lab: three hosts, two witnesses and a database on this machine. `make lab-up` builds them.
-# What each key means stands in inventory/production.example.yml.
+# docs/inventory.md explains every key.
 name: lab
 lab: standfast
-hardened: kafka2  # as awkward as a company's machine may be: lab/hardened.py
+hardened: kafka2  # locked down like a company's machine: standfastctl/lab/hardened.py
 
 ssh: {user: ops, config: build/lab/ssh_config, known_hosts: build/lab/known_hosts}
 security: {authority: build/lab/authority}

@@ -1,103 +1,103 @@
-# The inventory, explained: copy this file to inventory/production.yml, edit it, and run
-#   make preflight deploy INVENTORY=inventory/production.yml
-# It is read whole and checked before a host is touched; every mistake is told at once, with its place.
-# Paths are relative to the repository. Sizes are 20MB (10^6), 2TB or 500GiB (2^30).
+# yaml-language-server: $schema=schema.json
+#
+# A full inventory, with comments. `standfastctl init` writes a short one; docs/inventory.md lists every
+# key's type and default. To start from this file, copy it to inventory/production.yml, edit it, and run
+#   standfastctl --inventory inventory/production.yml preflight     (then deploy, then verify)
+# Relative paths start at the project folder, the one above inventory/.
+# Sizes are written 20MB or 2TB (powers of ten), or 500GiB (powers of two).
 
-# The cluster's name: lower-case letters, digits, hyphens. It stands in every rendered file.
+# Lower-case letters, digits and hyphens. A deployed cluster cannot be renamed.
 name: production
 
+# Only for a lab, whose machines run on this computer and are changed without asking.
 # lab: standfast
-# Only a lab has this key: its hosts live on this machine and may be harmed. Without it, whatever
-# changes the hosts asks first, or wants --yes.
 
-# How to reach the machines. The user needs sudo without a password. Host keys are checked strictly:
-# `ssh-keyscan` them once, compare the fingerprints, and keep them.
+# The user needs sudo without a password. Unknown host keys are refused: fetch them once with
+# `ssh-keyscan`, and compare the fingerprints.
 ssh:
   user: ops
-  # port: 2222                            # by default what ssh_config has, or 22
-  # An ssh_config in place of ~/.ssh/config: other names, ports, keys, jump hosts. What `Host kafka1` has
-  # counts, then what `Host 10.0.0.*` has. Without a HostName there the address below is taken.
+  # port: 2222                            # default: ssh_config's, or 22
+  # Replaces ~/.ssh/config, for other names, ports, keys or jump hosts. `Host kafka1` takes precedence
+  # over `Host 10.0.0.*`. Without a HostName, the machine's address below is used.
   # config: inventory/ssh_config
-  # known_hosts: inventory/known_hosts    # by default ~/.ssh/known_hosts; @cert-authority is fine
+  # known_hosts: inventory/known_hosts    # default: ~/.ssh/known_hosts; @cert-authority works
 
-# What Standfast promises, and what the disks must hold for it. A deploy is refused where
+# Retention and volume. The inventory is refused if
 #   bytes_per_day x (retention_days + outage_days + 1) x replication / hosts
-# is more than four fifths of the disk. (The one more day: whole segments are deleted, and a segment
-# grows for up to a day.)
+# exceeds 80% of the disk. The extra day is there because Kafka deletes whole segments, and a segment
+# stays open for up to a day.
 promise:
-  retention_days: 7       # so long a record can be read again: 7 at least
-  outage_days: 7          # the clock runs on while the cluster is down: so long it may be
-  bytes_per_day: 20GB     # what comes in on all topics together, as it lies on one disk
-  disk: 500GB             # the size of the file system under /var/lib/kafka, on each host
+  retention_days: 7       # how long a record stays readable; at least 7
+  outage_days: 7          # the longest outage to allow for: records age while the cluster is down
+  bytes_per_day: 20GB     # all topics together, as one replica stores them
+  disk: 500GB             # the file system under /var/lib/kafka on each host
 
-# The hosts: each runs a broker, a ZooKeeper voter and its share of the consumers.
-# Three at least. More brokers need no more voters: a host without zookeeper_id is a broker alone. Addresses, not names: a name that resolves differently somewhere is an outage.
-# The numbers are chosen once and never change, not even when a machine is replaced.
+# At least three hosts. Each runs a broker and the consumers, and a ZooKeeper voter if it has a
+# zookeeper_id. Use IPv4 addresses, so that nothing depends on DNS. The ids never change, not even when
+# a machine is replaced.
 hosts:
   kafka1:
     address: 10.0.0.11
-    broker_id: 1          # 0 to 1000, each once
-    zookeeper_id: 1       # 1 to 255, each once, counted with the witnesses'
-    # What dies together has one name: a power line, a switch, a room. Kafka puts the copies of a new
-    # partition on different racks. Every host has one, or none has.
+    broker_id: 1          # 0 to 1000, unique
+    zookeeper_id: 1       # 1 to 255, unique among hosts and witnesses
+    # The failure domain: a power line, a switch, a room. Kafka spreads a new partition's replicas over
+    # racks. Set it on every host or on none.
     # rack: room-a
-    # disk: 400GB         # where this host's is smaller or larger than promise.disk
-    # A command that switches the machine off and ends with 0 only when it is off; this controller
-    # runs it, for `fab last-stand` alone. Without one the operator vouches for it by typing its name.
+    # disk: 400GB         # if it differs from promise.disk
+    # A command that powers the machine off, and exits 0 only once it is off. `standfastctl last-stand`
+    # and `standfastctl replace` run it on the control node. Without one you confirm that the machine is
+    # off by typing its name.
     # fence: [fence_ipmilan, --ip=10.0.1.11, --username=fence, --password-script=/etc/fence/kafka1, --action=off]
   kafka2: {address: 10.0.0.12, broker_id: 2, zookeeper_id: 2}
   kafka3: {address: 10.0.0.13, broker_id: 3, zookeeper_id: 3}
-  # kafka4: {address: 10.0.0.16, broker_id: 4}    # a broker alone: the voters stay five
+  # kafka4: {address: 10.0.0.16, broker_id: 4}    # a broker without a voter
 
-# Two small machines (128 MB of memory will do) that only vote. With them any two of the five may
-# die, and the rest goes on by itself; without them, one. Leave the section out, or name two. They
-# may come later, and go: `fab move-voter`.
+# Two small machines that run only a ZooKeeper voter; `standfastctl preflight` checks their memory. With
+# them the cluster survives the loss of any two machines by itself; without them, of one. The number of
+# voters must be odd. Add or remove witnesses later with `standfastctl move-voter`.
 witnesses:
   witness1: {address: 10.0.0.14, zookeeper_id: 4}
   witness2: {address: 10.0.0.15, zookeeper_id: 5}
 
-# A machine for Prometheus, Alertmanager and the cluster's page, if you have no Prometheus of your own
-# (docs/monitoring.md). With one of your own leave it out: `fab scrape-config` prints what that needs.
+# A machine for Prometheus, Alertmanager and the status page (docs/monitoring.md). If you have your own
+# Prometheus, leave this out and use `standfastctl scrape-config`.
 # monitors:
 #   monitor1:
 #     address: 10.0.0.31
-#     days: 30                                            # so long it keeps metrics
-#     alertmanager: inventory/secrets/alertmanager.yml    # routes of your own; by default `alert:` below is told
+#     days: 30                                            # Prometheus' retention
+#     alertmanager: inventory/secrets/alertmanager.yml    # your own routes; default: to `alert` below
 
-# Every machine has metrics. These are the defaults.
 metrics:
-  jmx: true     # Kafka's and ZooKeeper's own, by Prometheus' JMX agent
-  # runbook: https://git.example.com/ops/standfast/docs/runbook.md    # what alerts link to; by default the monitor
+  jmx: true     # the default: export Kafka's and ZooKeeper's own metrics through Prometheus' JMX agent
+  # runbook: https://git.example.com/ops/standfast/docs/runbook.md    # what alerts link to; default: the monitor
 
-# TCP ports, the same on every machine, 1024 at least. These are the defaults.
+# TCP ports from 1024 up, the same on every machine. These are the defaults.
 ports:
   kafka: 9092
-  zookeeper: 2181           # for the brokers
-  zookeeper_peer: 2888      # between voters: the leader's
-  zookeeper_election: 3888  # between voters: elections
-  kafka_passwords: 9094     # for applications that show a password; closed where there is none
+  zookeeper: 2181           # client port
+  zookeeper_peer: 2888      # quorum port
+  zookeeper_election: 3888  # leader election
+  kafka_passwords: 9094     # SASL_SSL; open only if an application has a password
   metrics: 9140             # all metrics of a machine
-  kafka_agent: 9141         # the JMX agents, on loopback alone
+  kafka_agent: 9141         # the JMX agents, on loopback
   zookeeper_agent: 9142
 
-# Who may reach the machines: networks, or addresses. With this section each of them lets in what is named
-# here, and nothing else (docs/security.md, "Firewall"). The machines reach each other in any case.
-# A deploy that would lock this controller out is refused.
+# The machines admit each other and these networks or addresses, and nothing else (docs/firewall.md).
+# A deploy that would lock out the control node is refused.
 firewall:
-  controllers: [10.0.9.0/24]      # SSH, Kafka and ZooKeeper. Where `make` and `fab` run; a jump host, if there is one
+  controllers: [10.0.9.0/24]      # where standfastctl runs, or its jump host: SSH, Kafka, ZooKeeper, metrics
   clients: [10.0.1.0/24]          # Kafka
-  # monitoring: [10.0.8.0/24]     # metrics, and a monitor's page and Prometheus: your Prometheus, Grafana, the wall
-  # ssh_ports: [22, 2222]         # where sshd listens; by default ssh.port, or 22
-  # also:                         # what else listens there, by port (UDP: 161/udp), and who may reach it
+  # monitoring: [10.0.8.0/24]     # metrics, and a monitor's page and Prometheus
+  # ssh_ports: [22, 2222]         # where sshd listens; default: ssh.port, or 22
+  # also:                         # your other services, by port (161/udp for UDP)
   #   9100: [10.0.8.5]
 
-# The two servers. docs/settings.md lists what Standfast sets, and why. `settings` changes it or adds
-# to it, under Kafka's own names, written whole: a name that this version does not know is refused,
-# and so is a value that could lose data (see accept_risk below).
+# `settings` overrides or adds to what Standfast sets (docs/settings.md), under the full property names.
+# Unknown names are refused, and so are values that could lose data (see accept_risk below).
 kafka:
-  heap: 4G                                  # the JVM's; leave most memory to the page cache
-  archive: build/dist/kafka-3.9.2.tar       # what `make dist` builds, or an official tarball
-  # checksum: 5f3c…                         # of a tarball: its SHA-512, or SHA-256
+  heap: 4G                                  # leave most of the memory to the page cache
+  archive: build/dist/kafka-3.9.2.tar       # built from pinned jars when needed; or an Apache tarball
+  # checksum: 5f3c…                         # a tarball's SHA-512 or SHA-256
   settings:
     num.recovery.threads.per.data.dir: 8    # the number of cores
 zookeeper:
@@ -105,97 +105,95 @@ zookeeper:
   archive: build/dist/zookeeper-3.9.7.tar
   settings: {}
 
-# The topics. Standfast creates them, and never shrinks or deletes one. Names: letters, digits, dots,
-# hyphens, underscores.
+# Standfast creates the topics, and never shrinks or deletes one. Names have letters, digits, dots,
+# hyphens and underscores.
 topics:
   trades:
     partitions: 12
-    # replication: 3       # the default; on how many hosts each record lies
+    # replication: 3       # the default
     settings:
       max.message.bytes: 2097152
   trades.dead-letter: {partitions: 3}
 
-# Where collectors write. A PostgreSQL of yours, with a database that belongs to this user (docs/operations.md,
-# "The database of a sink"); the password stands in a file that is not committed.
-# kind: sqlite, a file on each host, is for a lab (elsewhere it needs accept_risk).
+# Where collectors write: your PostgreSQL, with a database that this user owns (docs/sinks.md).
+# `kind: sqlite`, a file on each host, is for labs; elsewhere it needs accept_risk.
 sinks:
   warehouse:
     kind: postgresql
-    host: 10.0.0.21        # or several, of which one takes writes: 10.0.0.21,10.0.0.22
+    host: 10.0.0.21        # or several, of which one accepts writes: 10.0.0.21,10.0.0.22
     # port: 5432           # the default
     database: trades
     user: standfast
-    password_file: inventory/secrets/warehouse.password
-    sslmode: verify-full   # libpq's; without these two keys the link may be plaintext, and `make verify` says so
-    authority: inventory/warehouse-ca.crt   # who signed the server's certificate, which must name `host`
-    # decrypt: [sops, --decrypt]    # where that file is encrypted: it gets the path, and prints the password
+    password_file: inventory/secrets/warehouse.password    # do not commit it
+    # Without the next two keys the connection may be plaintext, and `standfastctl verify` reports that.
+    sslmode: verify-full
+    authority: inventory/warehouse-ca.crt   # the CA of the server's certificate, which must name `host`
+    # decrypt: [sops, --decrypt]            # for an encrypted password_file: gets its path, prints the password
 
-# Changes to the producer's settings (librdkafka's names): of `standfast feed`, and of the collectors
-# where they write dead letters.
+# librdkafka settings of the producer in `standfast feed`, and of the collectors' dead-letter producer.
 feed:
   settings:
     linger.ms: 10
 
-# What runs on every host, supervised; a name is a systemd unit's and a Kafka group's.
+# Consumers run on every host under systemd. The name is also the consumer group.
 consumers:
-  # A collector is Standfast's own: each batch goes into the sink in one transaction, each record
-  # once, and only then is the position committed.
+  # A collector is Standfast's own consumer. It writes each batch to the sink in one transaction, without
+  # duplicates, and only then commits the offsets.
   collector:
     topics: [trades]
     sink: warehouse
-    dead_letter: trades.dead-letter     # for records that the sink cannot take, with the reason
-    settings:                           # changes to the consumer's settings (librdkafka's names)
+    dead_letter: trades.dead-letter     # records that the sink rejects, with the reason
+    settings:                           # librdkafka's consumer settings
       queued.max.messages.kbytes: 65536
-  # A script of your own gets the same user, limits and supervision. One with a `group.instance.id`, as this one,
-  # keeps its partitions over a restart: after a roll that changed its topics, stop it on one host for 15 s.
+  # Your own script gets the same user, limits and supervision. A static member (`group.instance.id`) such
+  # as this one keeps its partitions across a restart: after a roll that changed its topics, stop it on
+  # one host for 15 s.
   large-trades:
-    command: [python3, large_trades.py]           # run in the folder with its files
-    files: [inventory/scripts/large_trades.py]    # laid side by side, so each name once
+    command: [python3, large_trades.py]           # runs in the folder with its files
+    files: [inventory/scripts/large_trades.py]    # copied into one folder, so the names must differ
     topics: [trades]
-    # requirements: inventory/scripts/requirements.txt  # packages, each with its --hash
-    # writes: [trades.dead-letter]                    # topics that it may write to
-    watchdog: true     # it says `progress` through standfast.supervision, and is killed when it stops
-    # settings: {}     # as above; the script finds the file's path in STANDFAST_CONSUMER
+    # requirements: inventory/scripts/requirements.txt  # every package with its --hash
+    # writes: [trades.dead-letter]                      # topics that it may write to
+    watchdog: true     # restarted when it stops reporting progress through standfast.supervision
+    # settings: {}     # as above; STANDFAST_CONSUMER has the path of the resulting file
 
-# Programs of your own that run on other machines. Each may do what stands here, and nothing else;
-# `fab identity billing` makes its key and certificate (docs/security.md).
+# Your clients on other machines. Each may do only what its entry says. `standfastctl identity billing`
+# issues the key and certificate (docs/security.md).
 applications:
   billing:
     reads: [trades]
-    # group: billing           # the consumer group that it reads as; by default the application's name
+    # group: billing           # its consumer group; default: the application's name
     # writes: [trades]
-    # transactional: billing-  # what its transactional ids begin with, if it writes in transactions
-    # What each broker gives it at most: bytes a second, and the time of its threads in percent of one.
-    # These are the defaults, for scripts as well. The feed and the collectors have no limit.
+    # transactional: billing-  # the prefix of its transactional ids
+    # Limits on each broker: bytes per second, and percent of one thread's time. These are the defaults,
+    # for scripts too. The feed and the collectors have no quota.
     # quota: {writes: 10MB, reads: 50MB, requests: 200}
-  # One that cannot use certificates shows a password, at ports.kafka_passwords. It stands in a file that
-  # is not committed.
+  # A client that cannot use certificates logs in with a password, at ports.kafka_passwords.
   # legacy: {reads: [trades], password_file: inventory/secrets/legacy.password}
 
-# Who is told of an alarm, and of its end (docs/operations.md, "Alarms"), by each machine itself.
-# Either a program that lies on all of them: it is run as the user standfast-alert, with one line as its
-# last argument; or an address that a JSON with `text` is posted to. It is a secret where it has a token:
-# it lies on the machines in a file that others cannot read. Without this key alarms reach the system log
-# and `fab status` alone.
+# Where each machine sends its alarms (docs/monitoring.md#alarms): a command or a webhook. The command
+# must exist on every machine, runs as standfast-alert, and gets the message as its last argument. The
+# webhook gets JSON with a `text` field; on the machines its URL is not readable by other users. Without
+# this key, alarms reach only the journal and `standfastctl status`.
 alert:
   command: [/usr/local/bin/page-somebody, --urgent]
   # webhook: https://hooks.example.com/services/T000/B000/secret     # or https://USER:PASSWORD@…
   # proxy: http://proxy.example.com:3128      # for the webhook, or as the command's http_proxy and https_proxy
 
-# Every connection is TLS, and a certificate says who is who; what no entry of this inventory allows is
-# denied (docs/security.md). `authority` is a folder on this controller, made at the first deploy: keep it
-# as a secret, and keep a copy. A cluster without it needs `security` under accept_risk; `fab secure` moves
-# such a one to TLS while it runs.
+# Mutual TLS on every connection, and ACLs that deny what this inventory does not allow (docs/security.md).
+# The first deploy creates the `authority` folder on the control node: keep it secret, and keep a copy
+# (docs/certificates.md). A cluster without TLS needs `security` under accept_risk; `standfastctl secure`
+# moves it to TLS while it runs.
 security:
   authority: inventory/secrets/authority
-  # passphrase: [age, --decrypt, -i, /root/age.key, inventory/secrets/authority.age]   # by default a file in it
-  # sign: [inventory/scripts/sign.sh]    # your company's authority signs: it reads a request, and prints the certificate
-  # native_crypto: false # the servers encrypt with Java's own code, which takes more CPU, and load no library for it
-  # revoked: [feed]      # an application whose key was lost: its certificate counts no more. Names stay here
+  # passphrase: [age, --decrypt, -i, /root/age.key, inventory/secrets/authority.age]   # default: a file in the folder
+  # sign: [inventory/scripts/sign.sh]    # your company's CA: reads a request, prints the certificate
+  # native_crypto: false                 # encrypt with Java's own code, which takes more CPU
+  # revoked: [feed]                      # applications whose keys were stolen; keep the names listed
 
-# A value that could lose data is refused, unless it is named here with the reason. The reason then
-# stands above the setting in the rendered file. An entry that is not needed is refused too.
+# A value that could lose data is refused unless it is listed here with a reason, which is copied above
+# the setting in the rendered file. An entry that is not needed is refused too.
 # accept_risk:
 #   - setting: kafka.settings.log.flush.interval.messages
-#     reason: three feeds on three power lines, and the throughput is needed
+#     reason: the hosts have independent power, and we need the throughput
 accept_risk: []

@@ -1,179 +1,179 @@
-# Every alarm, once: who raises it after how long, what it means, what to do first. Prometheus' rules and
-# docs/runbook.md are made of it (`python -m cluster.monitoring`); a test holds it against the code.
-# Capitals in a cause stand for a name. Links are as seen from docs/.
+# Every alarm: who raises it after how long, what it means, and what to do first. Prometheus' rules and
+# docs/runbook.md are generated from this file (`python -m standfastctl.reference`); a test compares it with the code.
+# Capitals in a cause stand for a name. Links are relative to docs/.
 
-# --- The machines raise these themselves, and they wake somebody. Each has a rule that fires while it stands. ---
+# --- Raised by the machines, and critical. Each has a rule that fires while the alarm is active. ---
 
 last-stand:
-  means: one broker takes all writes alone; of more than three, some partitions are written with the one copy that lives
+  means: a single broker takes all writes; in a cluster of more than three, some partitions are written with their only live replica
   after: 1.2 s
   by: guardian
-  do: "[switch the others on](operations.md#one-broker-is-left)"
+  do: "[power the other hosts on](operations.md#one-broker-is-left)"
 min-isr-lowered:
-  means: another broker is back, and some topics still take writes with a single copy
+  means: another broker is back, but some topics still take writes with a single replica
   after: at once
   by: guardian
-  do: wait until the copies are in sync; where it lasts, `standfastctl status` names the host to switch on, and `standfastctl rescue` helps where that one is destroyed
+  do: wait until the replicas are in sync; if it lasts, `standfastctl status` names the host to power on, and `standfastctl rescue` helps if that host is destroyed
 offline:
-  means: in a last stand, partitions whose in-sync set has no broker that lives
+  means: during a last stand, some partitions have no live broker in their ISR
   after: 1.2 s
   by: guardian
-  do: switch a host of that set on
+  do: power on a host of that ISR
 gate-kafka:
-  means: a broker does not start, since it would lead with a damaged copy
-  after: the start, a minute at most
+  means: the start gate holds a broker back, because it would lead with a damaged replica
+  after: a minute after the start at most
   by: gate
-  do: "[start the others first](operations.md#a-server-does-not-start-the-gate)"
+  do: "[start the other brokers first](operations.md#a-server-does-not-start-the-gate)"
 mended-kafka:
-  means: a broker found damaged copies at its start; it put them aside, and fetches them anew
-  after: at its start
+  means: a broker found damaged replicas at its start, moved them aside, and is fetching them again
+  after: the start
   by: gate
-  do: "look at the disk of its host; [what was put aside](operations.md#a-server-does-not-start-the-gate)"
+  do: check the host's disk; see [what was moved aside](operations.md#a-server-does-not-start-the-gate)
 gate-zookeeper:
-  means: a voter does not start on damaged data, or its data were mended; or a last stand left it out
-  after: the start, a minute at most
+  means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter
+  after: a minute after the start at most
   by: gate
-  do: "[start the others first](operations.md#a-server-does-not-start-the-gate); `standfastctl rejoin`"
+  do: "[start the other voters first](operations.md#a-server-does-not-start-the-gate); after a last stand, `standfastctl rejoin`"
 gate-clock:
-  means: a broker does not start, since by its host's clock retention would delete what it should keep
+  means: the start gate holds a broker back, because by its host's clock retention would delete records too early
   after: the start
   by: gate
   do: "[set the clock](operations.md#a-server-does-not-start-the-gate)"
 ensemble:
-  means: somebody narrowed ZooKeeper's ensemble (`standfastctl last-stand`); over when it is the inventory's again
+  means: "`standfastctl last-stand` narrowed the ZooKeeper ensemble; the alarm ends when the ensemble matches the inventory again"
   after: at once
-  by: whoever typed it
-  do: "[bring the others back](two-in-the-morning.md#5-the-way-back)"
-  rule: standfast_ensemble_narrowed{$cluster} == 1  # it is told once, and may last for days
+  by: the operator's command
+  do: "[bring the other machines back](two-in-the-morning.md#5-the-way-back)"
+  rule: standfast_ensemble_narrowed{$cluster} == 1  # the alarm is sent once, and may last for days
 no-quorum:
-  means: no ZooKeeper voter serves; no leader can be elected, and nothing changes
+  means: ZooKeeper has no quorum, so no leader can be elected and no metadata can change
   after: 1 min
   by: probe
-  do: "`standfastctl status`; [switch voters on](two-in-the-morning.md#3-something-cannot-be-written)"
+  do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-something-cannot-be-written)
 away-HOST:
-  means: a machine is off, or its broker or its voter does not answer; one more death may be one too many
+  means: a machine is down, or its broker or voter does not answer; one more failure may stop writes
   after: 3 min
   by: probe
-  do: "[switch it on](operations.md#one-machine-is-dead); where it is on, `journalctl -u kafka -u zookeeper` there"
+  do: "[power it on](operations.md#one-machine-is-dead); if it is on, read `journalctl -u kafka -u zookeeper` there"
 partitions-offline:
-  means: partitions have no leader, and it is no last stand
+  means: partitions have no leader, outside a last stand
   after: 1 min
   by: probe
-  do: "[switch a host of their in-sync set on](two-in-the-morning.md#6-partitions-without-a-leader)"
+  do: "[power on a host of their ISR](two-in-the-morning.md#6-partitions-without-a-leader)"
 under-min-isr:
-  means: partitions have fewer copies in sync than writes need, and it is no last stand
+  means: partitions have fewer in-sync replicas than `min.insync.replicas`, outside a last stand
   after: 3 min
   by: probe
-  do: "`standfastctl status`: which broker is behind, and why"
+  do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung and was ended, or is let alone, since others do not answer either; or its copies stood still (a full disk kills the thread that fetches them), and it was ended once for that
-  after: 12 s; copies 1 min
+  means: a broker hung and was killed, or was left alone because others do not answer either; or its replica fetcher stalled (a full disk kills that thread), and the broker was killed once for that
+  after: 12 s; 1 min for a stalled fetcher
   by: probe
-  do: "`standfastctl status`; it comes back by itself, or the others come first"
+  do: run `standfastctl status`; the broker restarts by itself, but if others are down, bring them back first
 hang-zookeeper:
-  means: a voter hung and was ended, or is let alone, since there would be no quorum without it
+  means: a voter hung and was killed, or was left alone because the quorum needs it
   after: 12 s
   by: probe
-  do: "`standfastctl status`; it comes back by itself, or the others come first"
+  do: run `standfastctl status`; the voter restarts by itself, but if others are down, bring them back first
 restarts-UNIT:
-  means: systemd restarted a unit three times or more within ten minutes; it goes on
-  after: the third
+  means: systemd restarted a unit at least three times in ten minutes, and keeps restarting it
+  after: the third restart
   by: probe
-  do: "`journalctl -u UNIT`: its own error"
+  do: find its error in `journalctl -u UNIT`
 late-CONSUMER:
-  means: the oldest record that a consumer has not read waits for more than a minute
+  means: a consumer's oldest unread record is more than a minute old
   after: 5 min
   by: probe
-  do: "`standfastctl status`: whether it runs, and by how much it is behind; `journalctl -u 'consumer-*'`"
+  do: "`standfastctl status` shows its state and lag; read `journalctl -u 'consumer-*'`"
 disk:
-  means: less than a tenth of a disk is free, a write to it fails, or takes longer than 30 s
+  means: a disk has less than 10% free, or a write to it fails or takes more than 30 s
   after: 10 s
   by: probe
-  do: free some, or take a larger one
+  do: free some space, or use a larger disk
 dead-letters:
-  means: records that the sink cannot take went to the dead-letter topic, each with its reason
+  means: records that the sink rejects went to the dead-letter topic, each with the reason
   after: at once
   by: collector
-  do: "`standfastctl audit` names them; mend the cause, then `standfastctl refill --dead-letters`"
+  do: "`standfastctl audit` lists them; fix the cause, then run `standfastctl refill --dead-letters`"
 sink-away-COLLECTOR:
-  means: a collector stores nothing; its sink is down or full, or refuses even what it holds already
+  means: a collector stores nothing, because its sink is down or full, or rejects even records that it already holds
   after: 1 min
   by: collector
-  do: mend the database; the collector goes on by itself
+  do: fix the database; the collector resumes by itself
 stuck-TOPIC:
-  means: a record can be neither stored nor a dead letter; its partition stands still, the others go on
+  means: a record can be neither stored nor dead-lettered; its partition is blocked, and the others continue
   after: 10 s
   by: collector
-  do: its sentence says what refuses it; it is tried again every 10 s
+  do: fix the cause that the alarm names; the record is retried every 10 s
 moved-TOPIC:
-  means: records were deleted before a collector read them, or a partition's log lost its end
+  means: records were deleted before a collector read them, or a partition's log was truncated
   after: at once
   by: collector
-  do: "`standfastctl audit`; more retention, or a sink that keeps up"
+  do: run `standfastctl audit`; raise the retention, or make the sink keep up
 certificate:
-  means: a certificate of the machine ends within 30 days, or its broker does not take a renewed one
+  means: a certificate of the machine expires within 30 days, or its broker does not load a renewed one
   after: 1 min
   by: probe
-  do: "`standfastctl renew`"
+  do: run `standfastctl renew`
 clock:
-  means: no time server was heard for so long that the machine's clock may be wrong by 5 s or more
+  means: the machine has had no time server for so long that its clock may be off by 5 s or more
   after: 10 min
   by: probe
-  do: "`timedatectl timesync-status`, or `chronyc tracking`"
+  do: check `timedatectl timesync-status` or `chronyc tracking`
 stranger-COLLECTOR:
-  means: a program that is not Standfast's joined a collector's group; what it reads is not stored
+  means: a foreign client joined a collector's consumer group; the records that it reads are not stored
   after: 1 min
   by: collector
-  do: stop it, or give it a group of its own; then `standfastctl audit`, and `standfastctl refill`
+  do: stop it, or give it its own group; then run `standfastctl audit` and `standfastctl refill`
 damaged-TOPIC:
-  means: a consumer met a damaged record at its leader, and waits there
+  means: a consumer met a corrupt record on the partition's leader, and waits there
   after: at once
   by: collector
-  do: "[look at all of its log](operations.md#a-server-does-not-start-the-gate)"
+  do: "[check that broker's whole log](operations.md#a-server-does-not-start-the-gate)"
 conflict-TOPIC:
-  means: a record came again with another content; both are kept
+  means: a record arrived again with different content; both versions are kept
   after: at once
   by: collector
-  do: "the sink's table `conflicts`: which one is right?"
+  do: look in the sink's table `conflicts`, and decide which is right
 anew-TOPIC:
-  means: somebody deleted a topic and made it anew
+  means: a topic was deleted and created again
   after: 5 s at most
   by: collector
-  do: who, and why; what was in it is in the sinks
+  do: find out who did it, and why; the records collected before are in the sinks
 probe:
-  means: the probe failed, and begins anew
+  means: the probe failed, and is starting again
   after: at once
   by: probe
-  do: "`journalctl -u standfast-probe`"
+  do: read `journalctl -u standfast-probe`
 undelivered-HOST:
-  means: a machine cannot deliver its alarms to the inventory's `alert:`; a monitor sends this one in its place
+  means: a machine cannot deliver its alarms to the inventory's `alert`; a monitor sends this one for it
   after: the third failed attempt, 15 s
   by: alert service
-  do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why they fail, and ends this one once they arrive"
+  do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why delivery fails, and ends this alarm once it works"
 other:
-  means: a server, a script of yours or a person wrote a line at priority crit, with a cause that is none of these
+  means: a server, one of your scripts or a person logged a line at priority crit with any other cause
   after: at once
-  by: whoever wrote it
-  do: "`journalctl -p crit` there"
+  by: whoever logged it
+  do: read `journalctl -p crit` on that machine
   rule: standfast_alarm_active{$cluster, cause!~"$causes"} == 1
 
-# --- Prometheus alone sees these: they need a history, or a look from outside. They can wait for the morning, unless
-# they say `wakes`. A rule fires within `after` and one scrape. Of that time its metric needs `lag` seconds to show the
-# state (30 by default), and for the rest the rule must hold. What begins with $ comes from the inventory. ---
+# --- Raised by Prometheus, since they need history or an outside view. They are warnings unless `wakes` is set.
+# A rule fires within `after` plus one scrape: its metric needs `lag` seconds (30 by default) to show the state, and
+# the rule must hold for the rest. Names that begin with $ come from the inventory. ---
 
 unreachable:
-  means: Prometheus reaches no machine of the cluster; if all are dead, none of them can tell
+  means: Prometheus reaches no machine of the cluster; if all are down, none can raise an alarm
   after: 1 min
   by: Prometheus
   wakes: true
   lag: 10
-  do: "`standfastctl status`; if the cluster is well, look at the monitor's network, and at `standfastctl certs`"
+  do: run `standfastctl status`; if the cluster is healthy, check the monitor's network and `standfastctl certs`
   rule: absent(up{$cluster} == 1)
 not-scraped:
-  means: a machine's metrics cannot be read, or its probe or a JMX agent gives none; its rules are blind
+  means: a machine's metrics cannot be scraped, or its probe or a JMX agent exports none, so its rules cannot fire
   after: 3 min
   by: Prometheus
-  do: "`standfastctl status`; `journalctl -u standfast-metrics -u standfast-probe` there"
+  do: run `standfastctl status`; read `journalctl -u standfast-metrics -u standfast-probe` on that machine
   rule: >-
     count by (host) (
       (up{$cluster} unless node_time_seconds{$cluster} - standfast_probe_timestamp_seconds{$cluster} < 60)
@@ -183,79 +183,79 @@ under-replicated:
   means: a broker has replicas that are out of sync
   after: 5 min
   by: Prometheus
-  do: "`standfastctl status` says why; after `standfastctl add` or `standfastctl replace` they are still being copied"
+  do: "`standfastctl status` says why; after `standfastctl add` or `standfastctl replace` they are still catching up"
   rule: min by (machine) (standfast_broker_replicas{$cluster} - standfast_broker_in_sync_replicas{$cluster}) > 0
 controllers:
-  means: no broker is the controller, or several think that they are; a dead leader is not replaced
+  means: the cluster has no active controller, or more than one; a dead leader is not replaced
   after: 2 min
   by: Prometheus
-  do: "`standfastctl status`; `journalctl -u kafka` on the hosts that claim it"
-  rule: >-  # only where each broker that lives is heard
+  do: run `standfastctl status`; read `journalctl -u kafka` on the hosts that claim the role
+  rule: >-  # only if every live broker is scraped
     sum(kafka_active_controller{$cluster}) != 1
     unless count(kafka_active_controller{$cluster}) < max(sum by (host) (standfast_broker_up{$cluster}))
 min-isr-differs:
-  means: a topic takes writes with fewer copies than the inventory asks for, and no last stand lowered it
+  means: a topic's `min.insync.replicas` is below the inventory's, and no last stand lowered it
   after: 4 min
   lag: 90
   by: Prometheus
-  do: "`standfastctl plan` shows it, and `standfastctl deploy` puts it back; `standfastctl timeline` may say who it was"
+  do: "`standfastctl plan` shows it, and `standfastctl deploy` restores it; `standfastctl timeline` may say who changed it"
   rule: >-
     (max by (topic) (standfast_topic_min_in_sync_replicas{$cluster}) < on (topic) ($min_isr))
     unless on () standfast_guardian_lowered_topics{$cluster} > 0
 throttle-left:
-  means: a topic's replication is throttled, and all replicas are in sync; the next recovery would be slow
+  means: a topic's replication is still throttled although all replicas are in sync; the next recovery would be slow
   after: 5 min
   lag: 90
   by: Prometheus
-  do: "`standfastctl status` names the command that takes it away"
+  do: "`standfastctl status` names the command that removes the throttle"
   rule: >-
     min by (topic) (standfast_topic_throttled{$cluster}) == 1
     unless on () standfast_broker_replicas{$cluster} > standfast_broker_in_sync_replicas{$cluster}
 canary:
-  means: the record that the probe sends each minute through a broker is not acknowledged
+  means: the canary record that the probe sends through a broker each minute is not acknowledged
   after: 4 min
   lag: 90
   by: Prometheus
-  do: "`standfastctl verify` sends one, and says what the broker answers"
+  do: "`standfastctl verify` sends one, and shows the broker's response"
   rule: max by (partition) (standfast_canary_acknowledged{$cluster}) == 0
 feed-waits:
-  means: a feed has had records under way for a minute without any acknowledgement
+  means: a feed has had records in flight for a minute without any acknowledgement
   after: 90 s
   lag: 90
   by: Prometheus
-  do: "`standfastctl status`; if the cluster is well, the feed's own output says what refuses it"
-  rule: standfast_feed_waiting_seconds > 60  # of any machine: feeds run elsewhere
+  do: run `standfastctl status`; if the cluster is healthy, the feed's own output has the error
+  rule: standfast_feed_waiting_seconds > 60  # no cluster label: feeds run elsewhere
 above-promise:
-  means: more came in within the last day than `promise.bytes_per_day`; the disks may not hold the days that are promised
+  means: the last day's volume exceeds `promise.bytes_per_day`; the disks may not hold the promised retention
   after: 30 s
   by: Prometheus
-  do: "put the true figure into the inventory; `standfastctl plan` says whether the disks hold it"
+  do: put the real volume into the inventory; `standfastctl plan` says whether the disks hold it
   rule: sum(increase(kafka_received_bytes_total{$cluster, $stream}[1d])) > $bytes_per_day
 disk-fills:
-  means: less than a fifth of a disk is free, and at the rate of the last six hours it is full within a day
+  means: a disk has less than 20% free, and at the rate of the last six hours it will be full within a day
   after: 5 min
   by: Prometheus
-  do: "`du -xh --max-depth=2 /` there: is it Kafka, or something else? `standfastctl prune`"
+  do: see with `du -xh --max-depth=2 /` whether Kafka or something else grows; `standfastctl prune` removes Standfast's old files
   rule: >-
     standfast_disk_free_bytes{$cluster} / standfast_disk_size_bytes{$cluster} < 0.2
     and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0
 not-rolled:
-  means: a deploy staged a change more than a day ago, and no roll has made it live
+  means: a deploy staged a change more than a day ago, and no roll has applied it
   after: 30 s
   by: Prometheus
-  do: "`standfastctl plan`, then `standfastctl roll`"
+  do: run `standfastctl plan`, then `standfastctl roll`
   rule: time() - min by (service) (standfast_set_due_timestamp_seconds{$cluster}) > 86400
 audit-failed:
   means: the last audit found records missing or changed in a sink, or could not read everything
   after: 30 s
   by: Prometheus
-  do: "[refill](operations.md#something-is-missing-in-a-database) while the log has them; then `standfastctl audit` again"
+  do: "[refill](operations.md#something-is-missing-in-a-database) while Kafka still has the records; then run `standfastctl audit` again"
   rule: >-
     count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))
 audit-old:
-  means: the last audit is older than half of `promise.retention_days`; a hole could leave the log unseen
+  means: the last audit is older than half of `promise.retention_days`; missing records could expire unnoticed
   after: 30 s
   by: Prometheus
-  do: "`standfastctl audit`, best by cron each night"
+  do: run `standfastctl audit`, ideally every night from cron
   rule: time() - max by (collector) (standfast_audit_timestamp_seconds{$cluster, $collectors}) > $retention_seconds / 2

@@ -1,4 +1,4 @@
-# Grafana's dashboards; `python -m cluster.monitoring` writes dashboards/*.json of it. A panel is its title, then
+# Grafana's dashboards; `python -m standfastctl.reference` writes dashboards/*.json of it. A panel is its title, then
 # [Grafana's unit, legend, expression]. One without a legend shows a single figure. `{@` stands for this cluster's series,
 # `[@]` for the time that a rate is taken over.
 

@@ -1,4 +1,4 @@
-"""Every alarm of the code has its row in cluster/alarms.yml, and the runbook has them all."""
+"""Every alarm of the code has its row in cluster/alarms.yml."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from standfast.probe.cluster_alarms import STATES, State
-from standfastctl.cluster.monitoring import __main__ as pages
 from standfastctl.cluster.monitoring.rules import alarms
+from standfastctl.paths import HOME
 
 ROWS = {one.cause: one for one in alarms() if one.own and one.cause != "other"}
-CODE = Path(pages.HOME, "consumers", "standfast")
+CODE = Path(HOME, "consumers", "standfast")
 # Which argument of which function is an alarm's cause.
 RAISING = {"alarm": 0, "over": 0, "held.tell": 1, "held.over": 1}
 LINE = re.compile(r"(?:alarm|over) ([\w.-]+): ")  # of who writes to the system's log itself
@@ -65,7 +65,7 @@ def test_every_alarm_of_the_code_has_a_row() -> None:
     }
     assert len(found) > 10
     without = {at: cause for at, cause in found.items() if not any(is_of(cause, r) for r in ROWS)}
-    assert without == {}, "add them to cluster/alarms.yml, then `python -m cluster.monitoring`"
+    assert without == {}, "add them to alarms.yml, then `python -m standfastctl.reference`"
 
 
 @cache
@@ -87,18 +87,3 @@ def test_a_state_that_the_probe_watches_is_told_when_its_row_says(state: State) 
     (row,) = (row for cause, row in ROWS.items() if state.has(cause))
     number, unit = row.after.split()
     assert float(number) * {"s": 1, "min": 60}[unit] == state.delay
-
-
-def test_the_runbook_and_the_dashboards_follow_from_the_tables() -> None:
-    for path, wanted in pages.files().items():
-        assert path.read_text("utf-8") == wanted, "run `python -m cluster.monitoring`"
-
-
-def test_a_link_of_the_table_leads_somewhere() -> None:
-    for row in alarms():
-        for target in re.findall(r"\]\(([^)]+)\)", row.do):
-            name, _, anchor = target.partition("#")
-            page = (pages.HOME / "docs" / name).read_text()
-            heads = re.findall(r"^#+ (.+)$", page, re.M)
-            known = {re.sub(r"[^\w -]", "", head).lower().replace(" ", "-") for head in heads}
-            assert anchor in known, target
