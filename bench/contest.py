@@ -2,8 +2,8 @@
 
     publish("intake-small", hold({"with TLS": one, "without": other}, rounds=5), against="without")
 
-A contestant is a function that measures once. `publish` keeps every figure in bench/results/, and
-puts a table and a plot into docs/performance.md.
+A contestant is a function that measures once. `publish` keeps every figure and a plot in
+bench/results/, and puts a table into docs/performance.md.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from statistics import median
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from standfastctl.connect import ROOT
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 Figures = dict[str, float]  # by a name that has the unit; the contest is about the first
 Rounds = dict[str, dict[str, list[float]]]  # by contestant and figure, a value for each round
 BUSY, STOLEN = "cores busy, %", "stolen, %"
+UNSHOWN = (BUSY, STOLEN, "99.9 %, ms")  # in the JSON, and in no table
 PAGE, RESULTS = "docs/performance.md", "bench/results"
 
 
@@ -79,33 +80,64 @@ def turn(found: Rounds, name: str, contestant: Callable[[], Figures], label: str
         found.setdefault(name, {}).setdefault(what, []).append(round(figure, 3))
 
 
-def table(found: Rounds, against: str = "", paired: bool = True) -> str:
+def table(found: Rounds, against: str = "", paired: bool = True, only: Sequence[str] = ()) -> str:
     """The medians in Markdown; the first figure has its least and its most beside it.
 
     `against` names a contestant: the others' first figure is divided by its own, round by round.
     Where the rounds are not `paired`, medians are divided, and each row says of how many it is.
+    `only` selects columns and omits the row of `against`, whose figures another table has.
     """
-    first, *others = dict.fromkeys(what for of in found.values() for what in of if what != STOLEN)
-    rows = [["", first, *(["ratio"] if against else []), *others]]
-    rows.append(["---", *["---:"] * (len(rows[0]) - 1)])
+    first, *others = dict.fromkeys(w for of in found.values() for w in of if w not in UNSHOWN)
+    columns = only or [first, *(["ratio"] if against else []), *others]
+    rows = []
     for name, of in found.items():
-        row = [name if paired else f"{name} ({len(of[first])})", _spread(of[first])]
+        cells = {what: _number(median(of[what])) for what in of} | {first: _spread(of[first])}
         if against and not paired:
-            row.append(_number(median(of[first]) / median(found[against][first])))
+            cells["ratio"] = _number(median(of[first]) / median(found[against][first]))
         elif against:
-            pairs = zip(of[first], found[against][first], strict=True)
-            row.append("1" if name == against else _spread([own / its for own, its in pairs]))
-        rows.append(row + [_number(median(of[what])) if what in of else "" for what in others])
-    return _markdown(rows)
+            ratios = [own / its for own, its in zip(of[first], found[against][first], strict=True)]
+            cells["ratio"] = "1" if name == against else _spread(ratios)
+        if not (only and name == against):
+            label = name if paired else f"{name} ({len(of[first])})"
+            rows.append([label, *(cells.get(what, "") for what in columns)])
+    return _markdown(["", *columns], rows)
 
 
 def publish(
-    name: str, found: Rounds, against: str = "", root: Path = ROOT, paired: bool = True
+    name: str, found: Rounds, against: str = "", root: Path = ROOT, only: Sequence[str] = ()
 ) -> None:
-    """Print the table, write NAME.json and NAME.svg, and renew what the page has between
-    `<!-- NAME -->` and `<!-- end -->`; a page without these gets them at its end. Raises OSError.
+    """As `keep`, and renew the table NAME of the page. `only` as for `table`. Raises OSError."""
+    keep(name, found, against, root)
+    rounds = len(next(iter(next(iter(found.values())).values())))
+    text = table(found, against, only=only)
+    _show(root, name, f"{text}\n\n{_source(root, name, f'{rounds} rounds')}")
+
+
+def publish_summary(name: str, rows: Mapping[str, str], also: str = "", root: Path = ROOT) -> None:
+    """Renew the table NAME of the page from results that were kept, by this run or an earlier one.
+
+    `rows` has a label for each result's name. A column is a contestant's first figure; a last
+    column has the first contestant's figure `also`. Raises OSError.
     """
-    first, values = next(iter(next(iter(found.values())).items()))
+    kept = {of: _kept(root, of) for of in rows if (root / RESULTS / f"{of}.json").exists()}
+    names = list(dict.fromkeys(who for one in kept.values() for who in one["rounds"]))
+    lines = []
+    for of, one in kept.items():
+        found, path = one["rounds"], f"../{RESULTS}/{of}"
+        first = next(iter(found[names[0]]))
+        cells = [found.get(who, {}).get(first) for who in names]
+        if also:
+            cells.append(None if first == also else found[names[0]][also])
+        shown = (f"{_spread(values)} n={len(values)}" if values else "" for values in cells)
+        lines.append([f"[{rows[of]}]({path}.json) ([plot]({path}.svg))", *shown])
+    head = ["seconds", *names, *([f"{names[0]}: {also}"] if also else [])]
+    when = sorted({f"{one['cores']} cores, {one['day']}" for one in kept.values()})
+    _show(root, name, f"{_markdown(head, lines)}\n\n{'; '.join(when)}.")
+
+
+def keep(name: str, found: Rounds, against: str = "", root: Path = ROOT) -> None:
+    """Write NAME.json and NAME.svg. Raises OSError."""
+    first = next(iter(next(iter(found.values()))))
 
     def bars(axes: Axes) -> None:
         """A bar for each median, and a dot for each round."""
@@ -116,15 +148,14 @@ def publish(
         axes.set_xlabel(first)
         axes.locator_params("x", nbins=5)
 
-    (root / RESULTS).mkdir(parents=True, exist_ok=True)
+    _write(root, name, found, against)
     _plot(root / RESULTS / f"{name}.svg", 0.8 + 0.3 * len(found), bars)
-    link = f"{len(values)} rounds" if paired and len(values) > 1 else "Measured"
-    _keep(root, name, table(found, against, paired), found, against, link, first)
 
 
 def publish_growth(what: str, found: Mapping[int, Rounds], root: Path = ROOT) -> None:
     """As publish, of commands at several sizes of `what`. Each has seconds first, then two figures
-    of memory; one without figures failed, one with "over, s" was ended.
+    of memory; one without figures failed, one with "over, s" was ended. The table has the
+    memory at the largest size that was measured.
     """
     names = dict.fromkeys(name for at in found.values() for name in at)
 
@@ -132,9 +163,12 @@ def publish_growth(what: str, found: Mapping[int, Rounds], root: Path = ROOT) ->
         if not of:
             return "" if of is None else "**fails**"
         if "s" not in of:
-            return f"**over {of['over, s'][0]:g} s**"
-        seconds, here, there, *_ = map(median, of.values())
-        return f"{seconds:.1f} s ({here:.0f}, {there:.0f})"
+            return f"**over {of['over, s'][0]:g}**"
+        return f"{median(of['s']):.1f}"
+
+    def memory(name: str) -> str:
+        ended = [at[name] for at in found.values() if "s" in at.get(name, {})]
+        return ", ".join(f"{median(of):.0f}" for last in ended[-1:] for of in [*last.values()][1:3])
 
     def lines(axes: Axes) -> None:
         for name in names:
@@ -147,28 +181,39 @@ def publish_growth(what: str, found: Mapping[int, Rounds], root: Path = ROOT) ->
         axes.yaxis.set_major_formatter("{x:g}")
         axes.legend(loc="center left", bbox_to_anchor=(1, 0.5), frameon=False)
 
-    rows = [[what, *(f"{size:,}" for size in found)], ["---", *["---:"] * len(found)]]
-    rows += [[name, *(cell(at.get(name)) for at in found.values())] for name in names]
+    head = [f"seconds by {what}", *(f"{size:,}" for size in found), "MiB"]
+    rows = [[name, *(cell(at.get(name)) for at in found.values()), memory(name)] for name in names]
     every = {f"{size}: {name}": of for size, at in found.items() for name, of in at.items()}
-    (root / RESULTS).mkdir(parents=True, exist_ok=True)
-    _plot(root / RESULTS / f"growth-{what}.svg", 3, lines)
-    _keep(root, f"growth-{what}", _markdown(rows), every, "", "Measured", f"seconds by {what}")
+    _write(root, name := f"growth-{what}", every, "")
+    _plot(root / RESULTS / f"{name}.svg", 3, lines)
+    _show(root, name, f"{_markdown(head, rows)}\n\n{_source(root, name, 'Data')}")
 
 
-def _keep(
-    root: Path, name: str, text: str, found: Rounds, against: str, link: str, shows: str
-) -> None:
+def _write(root: Path, name: str, found: Rounds, against: str) -> None:
     day, cores = time.strftime("%Y-%m-%d"), os.cpu_count()
-    print(f"\n{name}\n{text}\n", flush=True)
     kept = json.dumps({"day": day, "cores": cores, "against": against, "rounds": found}, indent=1)
+    (root / RESULTS).mkdir(parents=True, exist_ok=True)
     (root / RESULTS / f"{name}.json").write_text(re.sub(r"\n {4}|\n {3}(?=\])", " ", kept) + "\n")
-    note = f"[{link}](../{RESULTS}/{name}.json) on {cores} cores, {day}."
-    if stolen := [share for of in found.values() for share in of.get(STOLEN, ())]:
-        note += f" The hypervisor took {max(stolen):.0f} % of them at most."
+
+
+def _kept(root: Path, name: str) -> Any:
+    return json.loads((root / RESULTS / f"{name}.json").read_text())
+
+
+def _source(root: Path, name: str, label: str) -> str:
+    """The line below a table: its data, plot, hardware and day."""
+    kept, path = _kept(root, name), f"../{RESULTS}/{name}"
+    return f"[{label}]({path}.json), [plot]({path}.svg); {kept['cores']} cores, {kept['day']}."
+
+
+def _show(root: Path, name: str, text: str) -> None:
+    """Print `text`, and put it on the page between `<!-- NAME -->` and `<!-- end -->`; a page
+    without these gets them at its end.
+    """
+    print(f"\n{name}\n{text}\n", flush=True)
     begin, end = f"<!-- {name} -->\n", "<!-- end -->\n"
-    above, _, rest = (root / PAGE).read_text().partition(begin)
-    block = f"{text}\n\n{note}\n\n![{shows}](../{RESULTS}/{name}.svg)\n"
-    (root / PAGE).write_text(above + begin + block + end + rest.partition(end)[2])
+    above, _, rest = (root / PAGE).read_text("utf-8").partition(begin)
+    (root / PAGE).write_text(f"{above}{begin}{text}\n{end}{rest.partition(end)[2]}", "utf-8")
 
 
 def _plot(path: Path, inches: float, draw: Callable[[Axes], None]) -> None:
@@ -183,8 +228,9 @@ def _plot(path: Path, inches: float, draw: Callable[[Axes], None]) -> None:
         figure.savefig(path, metadata={"Date": None, "Creator": None})
 
 
-def _markdown(rows: Sequence[Sequence[str]]) -> str:
-    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+def _markdown(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    first, *lines = (f"| {' | '.join(row)} |" for row in [head, *rows])
+    return "\n".join([first, "|---|" + "---:|" * (len(head) - 1), *lines])
 
 
 def _ticks() -> tuple[int, int, int]:

@@ -28,6 +28,13 @@ OURS, PLAIN, FLOOR = (
     "floor: apt and tar over ssh",
 )
 ANSIBLE, MITOGEN = "Ansible with pipelining", "Ansible with Mitogen"
+LABELS = {
+    "deploy-cold": "first deploy",
+    "deploy-again": "no change",
+    "deploy-change": "one setting, rolled",
+    "deploy-cold-20ms": "first deploy, 20 ms away",
+    "deploy-again-20ms": "no change, 20 ms away",
+}
 AGAIN = 7  # second runs in a turn; of Ansible's, which take far longer, one
 
 
@@ -51,7 +58,8 @@ def main() -> int:
                     turn(site, name, f"-{delay}ms" if delay else "", found, left)
             for what, rounds in found.items():
                 if what == "change" or not args.change:
-                    contest.publish(f"deploy-{what}", rounds, against=OURS, paired=False)
+                    contest.keep(f"deploy-{what}", rounds, against=OURS)
+            contest.publish_summary("deploy", LABELS)
     return 0
 
 

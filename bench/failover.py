@@ -29,6 +29,16 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, now, wait_until
 
 OURS, PLAIN, DEFAULTS = "Standfast", "Standfast without TLS", "Kafka's defaults, without TLS"
+STORED = "until stored, s"
+RUNGS = {
+    "consumer": "kill -9 of a collector, until stored",
+    "broker": "kill -9 of a broker",
+    "controller": "kill -9 of the controller",
+    "machine": "the controller's machine dies silently",
+    "second": "a second machine dies",
+    "all": "all three boot, from when sshd answers",
+    "roll": "a roll of the brokers",
+}
 RATE, ROLL_RATE = 100, 500  # records a second
 UNDER_WAY = 300  # milliseconds after a fault in which an answer from before it may still arrive
 # The settings of servers and clients that say how soon somebody is given up, or tried again.
@@ -51,8 +61,8 @@ def main() -> int:
     parser = contest.parser("failover", __doc__, rounds=4)
     parser.add_argument("--descents", type=contest.count, default=5, help="of Standfast, a round")
     parser.add_argument("--others", type=contest.count, default=5, help="those of each other one")
-    parser.add_argument("--before", metavar="COMMIT", help="one more contestant")
-    parser.add_argument("--tls", action="store_true", help="only with and without, in one table")
+    parser.add_argument("--before", metavar="COMMIT", help="compare with it; printed, not kept")
+    parser.add_argument("--tls", action="store_true", help="only with and without; not on the page")
     args = parser.parse_args()
     older = f"commit {args.before}"
     names = [*([older] if args.before else []), OURS, PLAIN, *([] if args.tls else [DEFAULTS])]
@@ -74,18 +84,25 @@ def main() -> int:
 
 
 def publish(found: Mapping[str, Rounds], tls: bool) -> None:
-    """A table for each rung; or, for `tls`, one in which each rung has a row."""
-    if not tls:
-        for rung, rounds in found.items():
-            if OURS in rounds:
-                contest.publish(f"failover-{rung}", rounds, against=OURS, paired=False)
-        return
+    """Print each rung, and keep it for the page without the commit that it is compared with.
+    For `tls`, keep all in one result and leave the page alone.
+    """
     rows: Rounds = {}
     for rung, rounds in found.items():
-        for name, figures in rounds.items():
+        if OURS not in rounds:
+            continue
+        print(f"\n{rung}\n{contest.table(rounds, OURS, paired=False)}", flush=True)
+        current = {name: rounds[name] for name in (OURS, PLAIN, DEFAULTS) if name in rounds}
+        if not tls and rung in RUNGS:
+            contest.keep(f"failover-{rung}", current, OURS)
+        for name, figures in current.items():
             rows[f"{rung}: {name}"] = {"seconds": next(iter(figures.values()))}
             rows[f"{rung}: {name}"] |= {of: figures[of] for of in (contest.BUSY, contest.STOLEN)}
-    contest.publish("failover-tls", rows, paired=False)
+    if not tls:
+        labels = {f"failover-{rung}": label for rung, label in RUNGS.items()}
+        contest.publish_summary("failover", labels, also=STORED)
+    elif rows:
+        contest.keep("failover-tls", rows)
 
 
 def standstill(times: Mapping[int, Iterable[int]], begin: int, end: int) -> float:
@@ -195,7 +212,7 @@ class Turn:
                     raise answer
                 for partition, times in answer.items():
                     stored[partition] += times
-            sink = {"until stored, s": standstill(stored, at, end)}
+            sink = {STORED: standstill(stored, at, end)}
             return sink if rung == "consumer" else {"until acknowledged, s": acknowledged, **sink}
 
         if self.alive:

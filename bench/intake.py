@@ -41,6 +41,8 @@ FIVE, ONE = ({"max.in.flight.requests.per.connection": number} for number in "51
 SMALL, LARGE = (600_000, 100), (80_000, 1000)  # records a turn, and the bytes of each
 DEFAULT, PLAIN, TOOL = "Standfast: TLS, flush", "no TLS, flush", "Kafka's producer test"
 CONTESTS = ("small", "large", "steady", "feed-small", "feed-large", "settings")
+RATES = ("records/s", "ratio")
+COLUMNS = {"feed-small": RATES, "feed-large": RATES, "settings": ("ratio",)}  # of the page
 Contestants = Mapping[str, Callable[[], Figures]]
 
 
@@ -71,7 +73,7 @@ def main() -> int:
         for name, against, warm_up, contestants in contests:
             if name in args.only:
                 found = contest.hold(contestants, args.rounds, warm_up, partial(settle, folder))
-                contest.publish(f"intake-{name}", found, against)
+                contest.publish(f"intake-{name}", found, against, only=COLUMNS.get(name, ()))
     return 0
 
 

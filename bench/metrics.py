@@ -53,7 +53,7 @@ def main() -> int:
                     "metrics off": partial(tool.send, off, TOPIC, *SMALL, BATCHES),
                 }
                 found = contest.hold(contestants, rounds, 8, partial(settle, folder))
-                contest.publish("metrics-throughput", found, against="metrics off")
+                contest.publish("metrics-throughput", found, "metrics off", only=["ratio"])
             host = next(iter(on.cluster.hosts.values()))
             found = contest.hold({"a few partitions": partial(_scrapes, on, host)}, 5, 1)
             _grow(on, host)

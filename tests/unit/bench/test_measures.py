@@ -6,7 +6,9 @@ import socket
 import time
 from pathlib import Path
 
-from bench import contest
+import pytest
+
+from bench import contest, failover
 from bench.failover import standstill
 from bench.relay import relay
 
@@ -45,4 +47,29 @@ def test_a_command_that_did_not_end_well_has_no_time(tmp_path: Path) -> None:
     well = {"s": [1.0, 3.0], "here, MiB": [80.0], "on a host, MiB": [20.0]}
     found = {3: {"plan": well}, 6: {"plan": {}}, 12: {"plan": {"over, s": [60.0]}}, 24: {}}
     contest.publish_growth("hosts", found, tmp_path)
-    assert "| plan | 2.0 s (80, 20) | **fails** | **over 60 s** |  |" in page.read_text()
+    assert "| plan | 2.0 | **fails** | **over 60** |  | 80, 20 |" in page.read_text()
+
+
+def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(contest, "_plot", lambda *_: None)
+    (page := tmp_path / contest.PAGE).parent.mkdir()
+    page.touch()
+    contest.keep("a", {"ours": {"s": [1, 3], "t": [5]}, "theirs": {"s": [8]}}, root=tmp_path)
+    contest.keep("b", {"ours": {"t": [4]}}, root=tmp_path)
+    contest.publish_summary("all", {"a": "A", "b": "B", "never": "C"}, "t", tmp_path)
+    rows = [line.split("|")[2:-1] for line in page.read_text().splitlines() if line[:3] == "| ["]
+    assert rows == [[" 2 (1 to 3) n=2 ", " 8 n=1 ", " 5 n=1 "], [" 4 n=1 ", "  ", "  "]]
+
+
+def test_a_commit_that_is_compared_with_is_printed_and_not_kept(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    kept = {}
+    monkeypatch.setattr(contest, "keep", lambda name, found, *_: kept.update({name: list(found)}))
+    monkeypatch.setattr(contest, "publish_summary", lambda *_, **__: None)
+    one = {"s": [1.0], contest.BUSY: [1.0], contest.STOLEN: [0.0]}
+    failover.publish({"broker": {"commit abc": one, failover.OURS: one}}, tls=False)
+    assert kept == {"failover-broker": [failover.OURS]}
+    assert "commit abc" in capsys.readouterr().out
