@@ -37,6 +37,7 @@ from standfastctl.tasks import lock
 from standfastctl.tasks.deploy import Part, part
 
 _asking = threading.Lock()
+stale: list[Step] = []  # what needs a roll after this deploy, once `report` has run
 
 
 def lock_others_out() -> None:
@@ -113,15 +114,14 @@ def report() -> None:
             logger.warning(f"other users of this machine can read a password: chmod 600 {path}")
     machines = _machines()
     due = steps(cluster(), _sets(machines), _snapshot(machines))
-    stale = [step for step in due if step.kind != "apply" or step.changes]
+    stale[:] = [step for step in due if step.kind != "apply" or step.changes]
+    warn = logger.getChild("staged").warning  # `standfastctl deploy` has these in its summary
     for step in stale:
-        logger.warning(f"[{', '.join(step.hosts)}] {step.unit} {_stale(step)}")
+        warn(f"[{', '.join(step.hosts)}] {step.unit} {_stale(step)}")
         for change in step.changes:
-            logger.warning(f"    {change.what}")
+            warn(f"    {change.what}")
     if stale:
-        logger.warning(
-            "standfastctl plan shows what a roll would do; standfastctl roll makes it live"
-        )
+        warn("standfastctl plan shows what a roll would do; standfastctl roll makes it live")
 
 
 def _stale(step: Step) -> str:

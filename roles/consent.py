@@ -30,4 +30,4 @@ def require(
     if text := allow.missing(found):
         raise DeployError(f"refused, and no host was changed:{text}")
     for one in found:
-        logger.warning(f"allowed by ALLOW={one.allow}: {one.what}: {one.why}")
+        logger.warning(f"allowed as {one.allow}: {one.what}: {one.why}")

@@ -121,7 +121,7 @@ def init(
     Writes `inventory/production.yml`, a `.gitignore`, an example consumer and an example check.
     With `--hosts` the inventory needs no editing. It overwrites nothing, and contacts no machine.
     """
-    from standfastctl.tasks import init
+    from standfastctl import init
 
     return init.main(Path(dir), hosts, witnesses, user, ssh_config)
 
@@ -177,9 +177,9 @@ def deploy(
     applies it. Unless the cluster is a lab, it shows what it would change and asks first. It is
     safe to run again.
     """
-    from standfastctl.tasks import deploy
+    from standfastctl import deployer
 
-    return deploy.main(yes, verbose, allow)
+    deployer.become(yes, verbose, allow)
 
 
 @command(

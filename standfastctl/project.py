@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shlex
+from contextlib import suppress
 from pathlib import Path
 
 from standfastctl import paths
@@ -22,6 +24,22 @@ def choose(named: str) -> None:
         elif paths.INSTALLED:
             paths.PROJECT = inventory.parent.resolve()
     os.environ[INVENTORY], os.environ[PROJECT] = str(inventory), str(paths.PROJECT)
+
+
+def named() -> str:
+    """Return the selected inventory as the user must name it here; "" if it is the default."""
+    inventory = os.environ.get(INVENTORY, "")
+    with suppress(CommandError):
+        if not inventory or Path(inventory).resolve() == default().resolve():
+            return ""
+    return inventory and min(os.path.relpath(inventory), inventory, key=len)
+
+
+def command(name: str, *options: str) -> str:
+    """Return the command line of a hint: on the same inventory, and without the same machines."""
+    same = {"inventory": named(), "without": os.environ.get("WITHOUT", "")}
+    words = [f"--{option}={value}" for option, value in same.items() if value]
+    return shlex.join(["standfastctl", name, *words, *options])
 
 
 def default() -> Path:

@@ -1,5 +1,5 @@
-"""ALLOW=retention:trades,peer:10.0.1.7: the operator's consent to changes that delete records or
-shut out a live peer (cluster/plan/consent.py). The deploys that a task starts inherit it.
+"""`deploy --allow=retention:trades,peer:10.0.1.7`, or ALLOW: the operator's consent to changes that
+delete records or shut out a live peer (cluster/plan/consent.py). A task's deploys inherit ALLOW.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ import re
 import shlex
 from collections.abc import Iterable
 
+from standfastctl import project
 from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.connect.inventory import WITHOUT
 
@@ -25,10 +26,16 @@ def command(names: Iterable[str], again: str = "") -> str:
     """Return the shell line that runs `again`, with consent to `names` too. By default it deploys,
     or repeats the task that deploys.
     """
-    values = {name: os.environ.get(name, "") for name in ("INVENTORY", WITHOUT)}
-    values[ALLOW] = ",".join(sorted({*allowed(), *names}))
+    every = ",".join(sorted({*allowed(), *names}))
+    if not (again := again or os.environ.get(RETRY, "")):
+        return project.command("deploy", f"--allow={every}")
+    values = {
+        project.INVENTORY: "" if "--inventory" in again else project.named(),
+        WITHOUT: os.environ.get(WITHOUT, ""),
+        ALLOW: every,
+    }
     settings = [f"{name}={shlex.quote(value)}" for name, value in values.items() if value]
-    return " ".join([*settings, again or os.environ.get(RETRY) or "standfastctl deploy"])
+    return " ".join([*settings, again])
 
 
 def missing(changes: Iterable[Refusal], again: str = "") -> str:

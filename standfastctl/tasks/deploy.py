@@ -8,19 +8,18 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from enum import StrEnum
-from pathlib import Path
 
-from standfastctl import connect
+from standfastctl import connect, deployer
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import allow
-from standfastctl.paths import HOME
+from standfastctl.errors import RemoteError
 
 PART = "STANDFAST_PART"
 
 
 class Part(StrEnum):
-    """How much a deploy does. Only `fab replace` asks for less than all, and may do so during a
-    last stand.
+    """How much a deploy does. Only `standfastctl replace` asks for less than all, and may do so
+    during a last stand.
     """
 
     FILES = "files"  # packages, archives, sets and identities; nothing is started
@@ -40,7 +39,7 @@ def deploy(
     quiet: bool = False,
     part: Part = Part.ALL,
 ) -> None:
-    """Deploy on every machine, or `only` on some. `voters` is a step of `fab move-voter`
+    """Deploy on every machine, or `only` on some. `voters` is a step of `standfastctl move-voter`
     (cluster.voters.between). With `quiet`, print only on failure. Raises OSError if the deploy
     fails. The monitors are always deployed too, and their failure stops nothing.
     """
@@ -57,18 +56,14 @@ def deploy(
 
 
 def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part: Part) -> None:
-    # The deploy dies with this process: two deploys at once would disturb each other.
-    program = ["setpriv", "--pdeathsig", "TERM", str(Path(sys.executable).with_name("pyinfra"))]
-    limit = [word for name in names for word in ("--limit", name)]
-    command = [*program, "inventory/hosts.py", "deploy.py", "-y", *limit]
+    limit = [f"--limit={name}" for name in names]
+    command = [*deployer.PROGRAM, "--yes", f"--parent={os.getpid()}", *limit]
     environment = {**os.environ, "INVENTORY": str(cluster.path), PART: part}
     if "restore" not in sys.argv:  # a restore cannot be repeated once it deploys
         environment[allow.RETRY] = shlex.join(["standfastctl", *sys.argv[1:]])
     if voters:
         environment[connect.VOTERS] = voters
-    done = subprocess.run(
-        command, cwd=HOME, env=environment, stdin=subprocess.DEVNULL, capture_output=quiet
-    )
+    done = subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, capture_output=quiet)
     if done.returncode:
         sys.stderr.write((done.stderr or b"").decode(errors="replace"))
-        raise OSError(f"the deploy ended with {done.returncode}: it says why above")
+        raise RemoteError(f"the deploy ended with {done.returncode}: it says why above")

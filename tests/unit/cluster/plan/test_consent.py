@@ -50,7 +50,7 @@ def with_topic(settings):
 def test_shorter_retention_is_refused_until_the_printed_names_are_allowed(monkeypatch):
     every = "broker-retention,retention:trades,retention:trades.dead-letter"
     monkeypatch.setenv("ALLOW", "retention:trades")
-    with pytest.raises(DeployError, match=f"ALLOW={every} standfastctl deploy"):
+    with pytest.raises(DeployError, match=f"standfastctl deploy --allow={every}$"):
         require(LAB, sets(LAB), running(LONG), None)
     monkeypatch.setenv("ALLOW", every)
     require(LAB, sets(LAB), running(LONG), json.dumps([]))

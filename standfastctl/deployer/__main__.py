@@ -1,0 +1,6 @@
+"""The deploy's process. Its options are internal; users type `standfastctl deploy`."""
+
+from importlib import import_module
+
+import_module("pyinfra_cli")  # gevent patches the standard library: before any other import
+import_module("standfastctl.deployer.run").main()

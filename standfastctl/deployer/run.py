@@ -1,0 +1,152 @@
+"""The steps of pyinfra's own command line, with Standfast's question, output and exit codes."""
+
+from __future__ import annotations
+
+import argparse
+import inspect
+import logging
+import os
+import signal
+import sys
+import time
+import warnings
+from collections.abc import Sequence
+
+import click
+import gevent
+import pyinfra
+from pyinfra.api import Config, State
+from pyinfra.api.connect import connect_all, disconnect_all
+from pyinfra.api.exceptions import DeployError, PyinfraError
+from pyinfra.api.operations import run_ops
+from pyinfra.api.output import set_echo, set_formatter
+from pyinfra.api.state import StateStage
+from pyinfra.context import ctx_config, ctx_inventory, ctx_state
+from pyinfra_cli.inventory import make_inventory
+from pyinfra_cli.log import setup_logging
+from pyinfra_cli.prints import print_results
+from pyinfra_cli.util import exec_file, load_deploy_file
+
+from standfastctl import connect, project, tasks
+from standfastctl.deployer import report
+from standfastctl.errors import INTERRUPTED, CommandError, die, ending
+from standfastctl.paths import HOME
+
+DEPLOY = str(HOME / "deploy.py")
+
+
+def main() -> None:
+    """Deploy, and exit."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--yes", action="store_true")
+    parser.add_argument("--verbose", action="store_true")
+    parser.add_argument("--limit", action="append", default=[], help="deploy only on this machine")
+    parser.add_argument("--parent", type=int, help="the command that this deploy is a step of")
+    args = parser.parse_args()
+    progress = report.Progress(args.verbose)
+    signal.signal(signal.SIGINT, lambda *_: _interrupted(progress, silently=bool(args.parent)))
+    if args.parent:
+        gevent.spawn(_end_with, args.parent)
+    with ending("deploy"):
+        ask = not (args.yes or connect.cluster().is_lab)
+        if ask and not (sys.stdin and sys.stdin.isatty()):
+            die("deploy: it asks before it changes the cluster, and here is no terminal: --yes", 2)
+        began = time.monotonic()
+        state = _load(progress, ask, args.limit)
+        try:
+            _deploy(state, progress, ask)
+        except PyinfraError as error:
+            raise _explained(error, state, progress, bool(args.parent)) from None
+        except click.ClickException as error:  # pyinfra's wrapper around an exception in a role
+            error.show()
+            sys.exit(1)
+        finally:
+            progress.clear()
+            disconnect_all(state)
+        if not args.parent:
+            from roles.before import stale  # HOME is on the path by now
+
+            print(report.summary(connect.cluster(), state, stale, time.monotonic() - began))
+
+
+def _load(progress: report.Progress, ask: bool, limit: Sequence[str]) -> State:
+    """Return pyinfra's state, with config.py and inventory/hosts.py read."""
+    pyinfra.is_cli = True  # operations then take their host from the context
+    warnings.simplefilter("ignore")
+    sys.path.insert(0, str(HOME))
+    inspect.modulesbyfile[DEPLOY] = "__main__"  # as in config.py
+    if progress.verbose:
+        set_formatter(click.style)
+        set_echo(click.echo)
+        setup_logging(logging.INFO)
+    else:
+        pyinfra.logger.addHandler(report.Problems(progress))
+        pyinfra.logger.propagate = False
+    state, config = State(check_for_changes=ask), Config()
+    state.cwd = str(HOME)
+    ctx_state.set(state)
+    ctx_config.set(config)
+    exec_file(str(HOME / "config.py"))
+    inventory = make_inventory(str(HOME / "inventory" / "hosts.py"), cwd=state.cwd)
+    ctx_inventory.set(inventory)
+    only = [host for host in inventory if host.name in limit] if limit else None
+    state.init(inventory, config, initial_limit=only)
+    state.add_callback_handler(progress)
+    return state
+
+
+def _deploy(state: State, progress: report.Progress, ask: bool) -> None:
+    from roles.before import stale
+
+    cluster = connect.cluster()
+    tasks.rendered(cluster)  # archives are built before the lock is taken
+    progress.show("Connect")
+    state.set_stage(StateStage.Connect)
+    connect_all(state)
+    progress.show("Compare the machines with the inventory")
+    state.set_stage(StateStage.Prepare)
+    load_deploy_file(state, DEPLOY)
+    if ask:
+        progress.clear()
+        if not (proposal := report.proposal(state, stale)):
+            return
+        print(proposal)
+        if not tasks.agreed("deploy", f"Deploy to {cluster.name}?"):
+            raise CommandError("declined; nothing was changed")
+    state.set_stage(StateStage.Execute)
+    run_ops(state)
+    if progress.verbose:
+        print_results(state)
+
+
+def _explained(
+    error: PyinfraError, state: State, progress: report.Progress, step: bool
+) -> CommandError:
+    """Return the error that ends the deploy. pyinfra has logged each host's own error."""
+    if isinstance(error, DeployError) or not state.failed_hosts:
+        return CommandError(str(error))
+    hosts = ", ".join(sorted(host.name for host in state.failed_hosts))
+    if state.current_stage is StateStage.Execute:
+        found = CommandError(f"failed on {hosts}: {progress.operation}")
+        then = f"fix the cause, then {project.command('deploy')} goes on from here"
+    else:
+        found = CommandError(f"failed on {hosts}, and no host was changed")
+        then = f"{project.command('preflight')}; --without leaves out a machine that is down"
+    found.next = "" if step else then
+    return found
+
+
+def _interrupted(progress: report.Progress, silently: bool) -> None:
+    """End at once: an exception would land in any greenlet. The lock ends with its connections."""
+    if not silently:
+        again = f"standfast: next: {project.command('deploy')} goes on from here"
+        start = report.CLEAR if progress.live else ""
+        os.write(2, f"{start}standfast: deploy: interrupted\n{again}\n".encode())
+    os._exit(INTERRUPTED)
+
+
+def _end_with(parent: int) -> None:
+    """End when the command that holds the lock does: two deploys at once would collide."""
+    while os.getppid() == parent:
+        gevent.sleep(0.1)
+    os._exit(1)

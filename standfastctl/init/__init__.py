@@ -1,0 +1,169 @@
+"""`standfastctl init`: write a new project folder. It sends nothing to any machine."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import os
+import re
+import shlex
+import socket
+import subprocess
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import jinja2
+
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.inventory.strict_yaml import read
+from standfastctl.cluster.problems import InventoryError, shown
+from standfastctl.errors import RefusedError, ToolError, die
+from standfastctl.paths import HOME
+
+INVENTORY = "inventory/production.yml"
+EXAMPLE = "inventory/production.example.yml"
+COPIED = (
+    EXAMPLE,
+    "inventory/schema.json",
+    "inventory/scripts/large_trades.py",
+    "inventory/checks/test_example.py",
+)
+IGNORED = "/inventory/secrets/\n/build/\n/journal/\nbackup-*.tar*\n__pycache__/\n"
+# Without --hosts. These addresses are reserved for documentation (RFC 5737): no machine has them.
+PLACEHOLDERS = "192.0.2.11,192.0.2.12,192.0.2.13"
+PLACEHOLDER_NETWORK = "192.0.2.0/24"
+SECONDS = 10  # for ssh to read its configuration
+Machines = Sequence[tuple[str, str]]  # name and address
+
+
+def main(folder: Path, hosts: str, witnesses: str, user: str, ssh_config: str) -> int:
+    """Write the project, print the next steps, and return 0. Exits with 2 on a wrong option.
+    Raises RefusedError if a file is in the way.
+    """
+    folder = folder.expanduser()
+    brokers = _machines("--hosts", hosts or PLACEHOLDERS, "kafka")
+    voters = _machines("--witnesses", witnesses, "witness")
+    if len(voters) not in (0, 2):
+        die(f"init: --witnesses: give two or none, not {len(voters)}", code=2)
+    if voters and not hosts:
+        die("init: --witnesses needs --hosts", code=2)
+    config = Path(ssh_config).expanduser().resolve() if ssh_config else None
+    if config and not config.is_file():
+        die(f"init: --ssh-config: there is no file {ssh_config}", code=2)
+    machines = [*brokers, *voters]
+    options = [_ssh_options(name, address, config) for name, address in machines]
+    users = sorted({user or one["user"] for one in options})
+    if len(users) > 1:
+        die(f"init: ssh would log in as {' and '.join(users)}: choose one with --user", code=2)
+    ssh = f"user: {_scalar(users[0])}"
+    if config:
+        inside = config.is_relative_to(folder.resolve())
+        ssh += f", config: {_scalar(config.relative_to(folder.resolve()) if inside else config)}"
+    sources = {_source(address) for _, address in machines} if hosts else {None}
+    template = Path(__file__).with_name("production.yml.j2").read_text("utf-8")
+    text = jinja2.Template(template, trim_blocks=True, keep_trailing_newline=True).render(
+        ssh=f"{{{ssh}}}",
+        controllers=sorted(filter(None, sources)) or [PLACEHOLDER_NETWORK],
+        ports=sorted({int(one["port"]) for one in options}),
+        example=read(HOME / EXAMPLE),
+        hosts=brokers,
+        witnesses=voters,
+        voting=5 if len(brokers) >= 5 and not voters else 3,
+    )
+    copies = {name: (HOME / name).read_text("utf-8") for name in COPIED}
+    files = {INVENTORY: text, **copies, ".gitignore": IGNORED}
+    _validate(files)
+    _write(folder, files)
+    print(f"Created in {folder}:", *files, sep="\n  ")
+    steps = [] if folder.resolve() == Path.cwd() else [f"cd {shlex.quote(str(folder))}"]
+    if not hosts:
+        steps.append(f"# edit {INVENTORY}: the hosts' addresses, and firewall.controllers")
+    elif None in sources or any({"proxyjump", "proxycommand"} & one.keys() for one in options):
+        steps.append(
+            "# this machine has no direct route to every host: add the address that they see SSH\n"
+            f"  # come from to firewall.controllers in {INVENTORY}"
+        )
+    steps += [f"standfastctl {name}" for name in ("preflight", "deploy", "verify")]
+    print("Next:", *steps, sep="\n  ")
+    return 0
+
+
+def _machines(option: str, text: str, stem: str) -> Machines:
+    """Parse `name=address,address,…`. An address alone is named by `stem` and its position."""
+    found = []
+    for number, entry in enumerate(text.replace(",", " ").split(), 1):
+        name, equals, address = entry.rpartition("=")
+        try:
+            ipaddress.IPv4Address(address)
+        except ValueError:
+            die(f"init: {option}: {shown(address)} is no IPv4 address, such as 10.0.0.11", code=2)
+        if equals and not re.fullmatch(r"[a-z0-9][a-z0-9.-]*", name):
+            die(f"init: {option}: {entry}: a name has lower-case letters, digits and hyphens", 2)
+        found.append((name or f"{stem}{number}", address))
+    return found
+
+
+def _ssh_options(name: str, address: str, config: Path | None) -> dict[str, str]:
+    """Return what ssh's configuration has for a machine, by its name and then by its address."""
+    command = ["ssh", "-T", "-G", *(["-F", str(config)] if config else [])]
+    command += ["-o", f"HostName={address}", "-o", "CanonicalizeHostname=yes", name]
+    try:
+        done = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS
+        )
+    except FileNotFoundError:
+        raise ToolError("ssh is not installed: install OpenSSH's client") from None
+    except subprocess.TimeoutExpired:
+        raise ToolError(f"ssh -G {name} did not answer within {SECONDS} s") from None
+    if done.returncode:
+        raise ToolError(f"ssh cannot read its configuration: {done.stderr.strip()}")
+    return dict(line.partition(" ")[::2] for line in done.stdout.splitlines())
+
+
+def _source(address: str) -> str | None:
+    """Return this machine's address on its route to `address`, or None without a route."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.connect((address, 22))  # for UDP this only looks up the route
+        except OSError:
+            return None
+        source = str(probe.getsockname()[0])
+    return None if ipaddress.IPv4Address(source).is_loopback else source
+
+
+def _scalar(value: object) -> str:
+    text = str(value)
+    return text if re.fullmatch(r"[a-z/][\w/.-]*", text) else json.dumps(text, ensure_ascii=False)
+
+
+def _validate(files: Mapping[str, str]) -> None:
+    """Exit with 2 unless the inventory passes the checks of every other command."""
+    with tempfile.TemporaryDirectory() as trial:
+        _write(Path(trial), files)
+        try:
+            load(Path(trial, INVENTORY), Path(trial))
+        except InventoryError as error:
+            lines = (f"init: {problem}" for problem in error.problems)
+            die("\n".join([*lines, "nothing was written"]), code=2)
+
+
+def _write(folder: Path, files: Mapping[str, str]) -> None:
+    """Write all of the files, or none. Raises OSError."""
+    paths = {folder / name: text for name, text in files.items()}
+    taken = {path for path in paths if os.path.lexists(path)}
+    taken |= {up for path in paths for up in path.parents if up.exists() and not up.is_dir()}
+    if taken:
+        names = ", ".join(sorted(map(str, taken)))
+        raise RefusedError(f"nothing was written; in the way: {names}\nnext: name a new folder")
+    written = []
+    try:
+        for path, text in paths.items():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            with path.open("x", encoding="utf-8") as file:
+                written.append(path)
+                file.write(text)
+    except BaseException:
+        for path in written:
+            path.unlink()
+        raise
