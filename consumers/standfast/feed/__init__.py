@@ -1,5 +1,9 @@
 """The feed: sends records that must not be lost, and knows which ones are acknowledged."""
 
+from standfast.clients import refuse_risky
 from standfast.feed.feed import Feed, RecordRefused
+from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
 
-__all__ = ["Feed", "RecordRefused"]
+__all__ = [
+    "EVENT_TIME_HEADER", "FEED_HEADER", "SEQUENCE_HEADER", "Feed", "RecordRefused", "refuse_risky",
+]  # fmt: skip

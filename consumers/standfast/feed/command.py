@@ -65,12 +65,11 @@ def run(args: argparse.Namespace) -> int:
         if not 0 <= (getattr(args, name) or 0) < math.inf:
             raise UserError(f"--{name}", f"must be 0 or more, is {getattr(args, name)}")
     stop = Stop().install()
-    bootstrap = args.bootstrap.split(",")
     with ExitStack() as stack:
         rows = _rows(args, stack)
         source = _source(args)
         feed = Feed(
-            bootstrap,
+            args.bootstrap.split(","),
             args.topic,
             ledger=args.ledger,
             name=args.name,
@@ -85,7 +84,7 @@ def run(args: argparse.Namespace) -> int:
             if feed.ledger is not None:
                 name = args.csv or args.lines or source
                 rows = sources.unsent(rows, feed.ledger, name, stop.__bool__)
-            clients.find_topic(bootstrap, args.topic, stop.__bool__)
+            feed.check()
         except StandfastError:
             feed.close(0)
             if feed.ledger is not None and feed.ledger.runs == 1:

@@ -41,6 +41,12 @@ class RecordRefused(Failure):
     """This one record can never be sent; the feed goes on with others."""
 
 
+class Refusals(int):
+    """How many records the brokers will never take; `ranges()` gives their sequence numbers."""
+
+    ranges: Callable[[], Ranges]
+
+
 class Feed:
     """One feed to one topic. `send` is for one thread; acknowledgements are taken by another."""
 
@@ -75,6 +81,7 @@ class Feed:
             self._writer = LedgerWriter(ledger, self.id, topic, source, resume)
             self.ledger = self._writer.ledger
             self.id = self.ledger.feed
+        self._checksums = not (self.ledger and self.ledger.counts_rows)
         self._header = FEED_HEADER, self.id.encode()
         self.done = self.ledger.acknowledged if self.ledger else Ranges()
         self.next_sequence = (self.done.last() or 0) + 1
@@ -82,17 +89,23 @@ class Feed:
         self._answered = 0  # acknowledged, refused, or acknowledged in vain
         self.pauses = Pauses()
         self.error: str | None = None  # why it can send no more
-        self.refused = Gather()  # sequences that the brokers will never take
+        self._refused = Gather()
+        self._count_refused(0)
         self.unnoted = Gather()  # acknowledged, but the ledger could not keep it
         self._sent, self._confirmed = Gather(), Gather()
         self._lines: list[str] = []  # acknowledged, and not in the ledger yet
         self._numbers: list[int] = []
         self._noted = False  # whether the ledger has its "# again" line
         self._closing = threading.Event()
+        self._bootstrap = list(bootstrap)
         self._expiry = Expiry(bootstrap)
         self._sender = Sender(self.settings, bootstrap, topic, self._delivered, self._refuse)
         self._thread = threading.Thread(target=self._take, name="acknowledgements", daemon=True)
         self._thread.start()
+
+    def check(self, seconds: float = 30.0) -> None:
+        """Raise Failure where no broker answers in time, UserError where the topic is unknown."""
+        clients.find_topic(self._bootstrap, self.topic, self._stop, seconds)
 
     def send(
         self,
@@ -172,11 +185,17 @@ class Feed:
         self._numbers.append(number)
         # For a retry that it had already, the broker gives no offset.
         offset = -1 if offset is None or offset < 0 else offset
-        check = checksum(number, record.key, record.value)
-        self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f} {check:x}")
+        check = f" {checksum(number, record.key, record.value):x}" if self._checksums else ""
+        self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f}{check}")
+
+    def _count_refused(self, count: int) -> None:
+        refused = Refusals(count)
+        refused.ranges = self._refused.ranges
+        self.refused: Refusals = refused
 
     def _refuse(self, record: Outgoing, why: Unsendable) -> None:
-        self.refused.add(record.tag)
+        self._refused.add(record.tag)
+        self._count_refused(self.refused + 1)
         self._answered += 1
         clients.log("feed").error("record %d can never be sent: %s", record.tag, why)
 

@@ -85,6 +85,15 @@ class Ledger:
     end: int = 0
     version: int = VERSION
 
+    @property
+    def counts_rows(self) -> bool:
+        """Whether a CSV row's number is its count, as in version 1, and not that of its first line.
+
+        Such a ledger is continued without checksums. A version 1 ledger that has any was continued
+        by line numbers, from a place up to which both numberings agree.
+        """
+        return self.version == 1 and not any(self.checks.values())
+
 
 def checksum(number: int, key: bytes | None, value: bytes | None) -> int:
     """Return the CRC-32 of a record's sequence number, key and value."""
@@ -178,6 +187,7 @@ class LedgerWriter:
         Raises UserError if the file exists without `resume`, is missing with `resume`, belongs to
         another topic or source, is locked by another feed, or cannot be written.
         """
+        self.path = path
         self._file: BinaryIO | None = None
         try:
             self._begin(path, Ledger(feed, topic, source), resume)

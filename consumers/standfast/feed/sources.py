@@ -176,6 +176,7 @@ def unsent(
     Reads up to the last acknowledged row first, and raises UserError where an acknowledged row is
     no longer what was sent under its number. A row that was never sent may have been mended.
     """
+    rows = _counted(rows) if ledger.counts_rows else rows
     last = ledger.acknowledged.last() or 0
     left: list[Row] = []
     checks: Counter[int] = Counter()
@@ -186,9 +187,6 @@ def unsent(
         if (found := next(rows, None)) is None:
             raise UserError(name, f"ends with row {row.sequence}, but row {last} was sent before")
         row = found
-        if ledger.version == 1 and row.lines > 1:
-            what = "has rows of several lines: --resume it with the release that began its ledger"
-            raise UserError(name, what)
         if row.sequence in ledger.acknowledged:
             checks[row.sequence // BLOCK] += checksum(row.sequence, row.key, row.value)
         else:
@@ -199,6 +197,16 @@ def unsent(
             what = f"a row from {first} to {end} is not what was sent before under its number"
             raise UserError(name, f"{what}: --resume needs the same lines in the same places")
     return chain(left, rows)
+
+
+def _counted(rows: Iterator[Row]) -> Iterator[Row]:
+    """Renumber rows as a version 1 ledger does: a row of several lines takes one number."""
+    extra = 0
+    for row in rows:
+        row.sequence -= extra
+        extra += row.lines - 1
+        row.lines = 1
+        yield row
 
 
 def unix_ms(value: object) -> int:

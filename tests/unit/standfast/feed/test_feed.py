@@ -272,6 +272,7 @@ def test_a_feed_starts_and_takes_records_before_the_brokers_answer(
     time.sleep(0.1)
     answer.set()
     assert f.close() == f.refused.ranges() == Ranges.of([2])
+    assert f.refused == 1
     assert numbers(broker) == [1, 3]
     assert f.pauses.percentile(0.5) >= 100, "the wait counts as latency"
 
@@ -439,7 +440,7 @@ def test_an_unreachable_cluster_is_one_line_and_exit_code_1(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     find = clients.find_topic
-    monkeypatch.setattr(clients, "find_topic", lambda *of: find(*of, seconds=0.3))
+    monkeypatch.setattr(clients, "find_topic", lambda *of: find(*of[:3], seconds=0.3))
     assert main(["feed", "--bootstrap", "127.0.0.1:1", "--topic", "t", "--generate", "1"]) == 1
     ours = [li for li in capsys.readouterr().err.splitlines() if li.startswith("standfast: ")]
     assert len(ours) == 1 and "127.0.0.1:1: no answer within 0 s" in ours[0]

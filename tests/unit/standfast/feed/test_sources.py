@@ -10,7 +10,7 @@ import pytest
 
 from standfast.errors import UserError
 from standfast.feed import sources
-from standfast.feed.ledger import BLOCK, Ledger, checksum
+from standfast.feed.ledger import BLOCK, Ledger, checksum, read_ledger
 from standfast.feed.trades import trade
 from standfast.ranges import Ranges
 
@@ -194,5 +194,19 @@ def test_an_older_ledger_is_held_against_the_beginning_and_numbers_rows(tmp_path
     assert sources.beginning(str(path), known) == known
     path.write_text("a\n3\n2\n")
     assert sources.beginning(str(path), known) != known
-    with pytest.raises(UserError, match="with the release that began its ledger"):
-        left(b'a,b\n1,"\n"\n3,4\n', ledger(b"a,b\n1,2\n3,4\n", version=1))
+    counted = Ledger("f", "t", "s", acknowledged=Ranges([(1, 1), (3, 3)]), version=1)
+    rows = csv(b'a,b\n1,"\n"\n2,2\n3,3\n\n5,5\n', "a")
+    unsent = sources.unsent(iter(rows), counted, "in.csv")
+    assert [(row.sequence, row.key) for row in unsent] == [(2, b"2"), (5, b"5")]
+
+
+def test_an_older_ledger_that_went_on_by_line_numbers_keeps_them(tmp_path):
+    path = tmp_path / "mixed.ledger"
+    path.write_text(
+        '# standfast-ledger 1 {"feed": "f", "topic": "t", "source": "s"}\n'
+        "# run 1 1\n1 2 0 1 20.4\n"
+        "# run 2 2\n# flushed 2 2\n4 0 0 2 23.0 514fbc8b\n2 1 0 2 23.2 d96076de\n# run 3 3\n"
+    )
+    rows = csv(b's,n\nA,1\nB,"two\nlines"\nC,3\nD,4\n', "s")
+    unsent = sources.unsent(iter(rows), read_ledger(path), "in.csv")
+    assert [(row.sequence, row.key) for row in unsent] == [(5, b"D")]
