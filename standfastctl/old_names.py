@@ -8,13 +8,14 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from importlib import import_module
-from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec
 from types import CodeType, ModuleType
 
 # An old name, and the new one below `standfastctl`. The first that matches counts.
 MOVED = {
     "asking": "queries",
+    "cluster.docs": "cluster.settings.pages",
     "cluster.securing": "cluster.secure",
     "cluster": "cluster",
     "connect": "connect",
@@ -41,7 +42,9 @@ class _Alias(SourceFileLoader):
         cls, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         old = next((old for old in MOVED if f"{name}.".startswith(f"{old}.")), None)
-        real = find_spec(f"standfastctl.{MOVED[old]}{name.removeprefix(old)}") if old else None
+        if old is None or _taken(name, path):
+            return None
+        real = find_spec(f"standfastctl.{MOVED[old]}{name.removeprefix(old)}")
         if not (real and real.origin):
             return None
         package = real.submodule_search_locations is not None
@@ -53,6 +56,19 @@ class _Alias(SourceFileLoader):
     def get_code(self, fullname: str) -> CodeType | None:
         """For `python -m`."""
         return super().get_code(self.name)
+
+
+def _taken(name: str, path: Sequence[str] | None) -> bool:
+    """Whether another module has this name: a user's own `tasks.py`, or an older checkout's. A
+    folder that a `git pull` left with only its `__pycache__` is none.
+    """
+    parent = sys.modules.get(name.rpartition(".")[0])
+    if parent and parent.__name__.startswith("standfastctl."):
+        return False
+    if parent and parent.__name__ != "tests.verify":
+        return True
+    found = PathFinder.find_spec(name, path)
+    return bool(found and found.origin)
 
 
 def install() -> None:
