@@ -91,13 +91,16 @@ def check_claim(cluster: Cluster, path: Path) -> bool:
     file = path / CLAIM
     try:
         found = json.loads(file.read_text("utf-8"))
-        version, name, addresses = int(found["format"]), found["cluster"], set(found["addresses"])
+        if (version := int(found["format"])) <= FORMAT:  # a newer one may have other keys
+            name, addresses = found["cluster"], set(found["addresses"])
     except (FileNotFoundError, NotADirectoryError):
         return False
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise OSError(f"{file} cannot be read ({error}): remove it; a deploy writes it") from None
     if version > FORMAT:
-        raise OSError(f"{path} has format {version}, this checkout reads {FORMAT}: update it")
+        raise OSError(
+            f"{path} has format {version}, this release reads {FORMAT}: update standfastctl"
+        )
     own = (
         "name a folder of this cluster's own: a new one before its first deploy, or else a copy "
         f"of this one without {CLAIM}"

@@ -11,7 +11,9 @@ from dataclasses import dataclass
 from typing import Any
 
 ABOUT, TREE, SETS, INVENTORY = "backup.json", "zookeeper.json", "sets.json", "inventory/"
+FORMAT = 1  # stands in ABOUT; a backup without a number has this format too
 MODE = 0o600
+DAMAGED = (tarfile.TarError, EOFError, zlib.error, KeyError, TypeError, ValueError, OSError)
 DECRYPT = "where it is encrypted, decrypt it first: age --decrypt, or gpg --decrypt"
 
 
@@ -30,7 +32,7 @@ class Backup:
 
 def pack(backup: Backup) -> bytes:
     """The backup as a tar.gz."""
-    texts = {ABOUT: backup.about, TREE: backup.tree, SETS: backup.sets}
+    texts = {ABOUT: {"format": FORMAT, **backup.about}, TREE: backup.tree, SETS: backup.sets}
     parts = {name: json.dumps(of, indent=1).encode() for name, of in texts.items()}
     parts |= {f"{INVENTORY}{path.lstrip('/')}": of for path, of in backup.files.items()}
     return tar_of(parts, backup.about["at"])
@@ -48,13 +50,20 @@ def tar_of(parts: Mapping[str, bytes], at: float) -> bytes:
 
 
 def unpack(content: bytes, place: str) -> Backup:
-    """Read what `pack` wrote. Raises OSError, naming `place`, if `content` is no backup."""
+    """Read what `pack` wrote. Raises OSError, naming `place`, if `content` is no backup or has a
+    newer format.
+    """
     try:
         with tarfile.open(fileobj=io.BytesIO(content), mode="r:gz") as tar:
             files = {m.name: tar.extractfile(m) for m in tar.getmembers() if m.isfile()}
             parts = {name: file.read() for name, file in files.items() if file}
-        about, tree, sets = (json.loads(parts.pop(name)) for name in (ABOUT, TREE, SETS))
-    except (tarfile.TarError, EOFError, zlib.error, KeyError, ValueError, OSError) as error:
+        about = dict(json.loads(parts.pop(ABOUT)))
+        if (version := int(about.pop("format", 1))) <= FORMAT:
+            tree, sets = (json.loads(parts.pop(name)) for name in (TREE, SETS))
+            inventory = {name.removeprefix(INVENTORY): of for name, of in parts.items()}
+            return Backup(about, tree, sets, inventory)
+    except DAMAGED as error:
         raise OSError(f"{place}: is no backup, or a damaged one ({error}); {DECRYPT}") from None
-    inventory = {name.removeprefix(INVENTORY): of for name, of in parts.items()}
-    return Backup(about, tree, sets, inventory)
+    raise OSError(
+        f"{place}: has format {version}, this release reads {FORMAT}: update standfastctl"
+    )
