@@ -347,6 +347,8 @@ T = TypeVar("T")
 class Cluster:
     """Everything that an inventory says. `path` is absolute; `risks` maps a path in the inventory
     (`kafka.settings.log.flush.interval.messages`) to the reason why its risk was accepted.
+    `warnings` maps a path to what is wrong there although an earlier release accepted it: a running
+    cluster goes on with it, and no deploy introduces it (cluster/plan/tolerated.py).
 
     Three fields do not come from the inventory. `without` names the machines that an operator calls
     down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
@@ -372,6 +374,7 @@ class Cluster:
     consumers: dict[str, Consumer]
     alert: Alert
     risks: dict[str, str]
+    warnings: Mapping[str, str] = field(default_factory=dict)
     applications: Mapping[str, Application] = field(default_factory=dict)
     firewall: Firewall | None = None
     without: frozenset[str] = frozenset()

@@ -171,8 +171,10 @@ def _lab(d: Draft) -> None:
 def _servers(d: Draft) -> None:
     if d.ports is not None:
         ports: dict[int, str] = {}
+        passwords = any(one and one.password_file for one in d.applications.values())
         for name, port in asdict(d.ports).items():
-            _taken(d, ports, port, f"ports.{name}", f"ports.{name}")
+            if passwords or name != "kafka_passwords":
+                _taken(d, ports, port, f"ports.{name}", f"ports.{name}")
     for name, server in (("kafka", d.kafka), ("zookeeper", d.zookeeper)):
         if server is None:
             continue

@@ -22,6 +22,12 @@ PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
 RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host", "identity",
             "kafka", "machine", "metrics", "monitoring", "operator", "packages", "postgresql",
             "probe", "root", "standfast", "topics", "zookeeper")  # fmt: skip
+# These name identities only, so a consumer may have one in a cluster without `security`.
+IDENTITIES = ("feed", "monitoring", "operator", "root")
+# Earlier releases allowed these, whose folders and steps on the hosts are Standfast's own.
+TAKEN_SINCE = ("ensemble", "firewall", "identity", "machine", "metrics", "packages", *IDENTITIES)
+RENAME = "; if it is deployed already, see docs/compatibility.md#rename-a-consumer"
+LARGEST_FILE = 2**24  # bytes of a script's file: every check of a host reads it
 # What a consumer's folder already holds, or will.
 RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")
 
@@ -52,8 +58,9 @@ def check_name(d: Draft, name: str, path: str, why: str) -> None:
             "must be at most 31 lower-case letters, digits and hyphens, and begin with a"
             f" letter: {why}",
         )
-    elif name in RESERVED:
-        d.problem(path, f"{name} is a name of Standfast's own; take another")
+    elif name in RESERVED and (name not in IDENTITIES or d.raw.get("security") is not None):
+        step = RENAME if name in TAKEN_SINCE and name in d.consumers else ""
+        d.problem(path, f"{name} is a name of Standfast's own; take another{step}")
 
 
 def _topics(d: Draft) -> None:
@@ -201,7 +208,7 @@ def _no_text(root: Path, file: Path) -> str | None:
     if not (root / file).resolve().is_relative_to(root.resolve()):
         return "a link that leads out of the repository"
     try:
-        fields.read(root / file)
+        fields.read(root / file, LARGEST_FILE)
     except UnicodeDecodeError:
         return "must be UTF-8 text"
     except OSError as error:
@@ -213,7 +220,7 @@ def _requirements(d: Draft, place: str, file: Path) -> None:
     if wrong := _no_text(d.root, file):
         d.problem(place, f"{wrong}: {file}")
         return
-    joined = re.sub(r"\\\n", " ", fields.read(d.root / file))
+    joined = re.sub(r"\\\n", " ", fields.read(d.root / file, LARGEST_FILE))
     for number, line in enumerate(joined.splitlines(), start=1):
         wanted = line.partition(" #")[0].strip()
         if wanted and not wanted.startswith(("#", "--")) and "--hash=sha256:" not in wanted:
@@ -233,13 +240,12 @@ def _revoked(d: Draft) -> None:
     for index, name in enumerate(revoked):
         own, (base, dot, _) = d.applications.get(name), name.partition(".")
         successors = [base, *(f"{base}.{number}" for number in range(2, len(revoked) + 2))]
+        place = f"security.revoked[{index}]"
         if own and own.password_file:
             what = f"{name} has no certificate; put another password into {own.password_file}"
+            d.problem(place, what)
         elif not UNIT_NAME.fullmatch(base) or (base in RESERVED and base != FEED):
-            what = f"{name} is no application's name"
+            d.problem(place, f"{name} is no application's name")
         elif dot and name not in takewhile(revoked.__contains__, successors):
             now = next(one for one in successors if one not in revoked)
-            what = f"{name} revokes nobody: the certificate of {base} is for {now}"
-        else:
-            continue
-        d.problem(f"security.revoked[{index}]", what)
+            d.warnings[place] = f"{name} revokes nobody: the certificate of {base} is for {now}"

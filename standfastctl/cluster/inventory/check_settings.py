@@ -25,8 +25,8 @@ LEAST_REASON = 10  # characters
 NUMBERS = ("at_least", "at_most", "between")  # the rules that need a whole number
 PROMISED_DAYS = 7
 OPEN = (
-    "is missing: whoever reaches the ports could read and delete every record;"
-    " inventory/production.example.yml shows what belongs there"
+    "is missing: whoever reaches the ports can read and delete every record; add it"
+    " (standfastctl secure moves a running cluster to TLS)"
 )
 ONE_COPY = "while its machine is down nothing could be written, and its disk has the only copy"
 TWO_COPIES = "one or two machines' death would take the last copy"
@@ -105,7 +105,7 @@ def _setting(
         wrong = wrong_value(kind, unprefixed(kind, name), value)
     secured = d.raw.get("security") is not None
     if wrong is None and secured and overrides_security(kind, name, value):
-        wrong = "is decided by security; it cannot be set here"
+        d.warnings[place] = "overrides what `security` decides; remove it"
     if wrong is None and _is_number(entry) and whole(value) is None:
         wrong = f"must be a whole number, is {shown(value)}"
     if wrong is not None:
@@ -192,6 +192,11 @@ def _accepted(d: Draft, unsafe: Mapping[str, str]) -> dict[str, str]:
                 f"must say why, in {LEAST_REASON} characters or more, is {shown(risk.reason)}",
             )
     for path, message in unsafe.items():
-        if path not in risks:
-            d.problem(path, f"{message}; if you mean it, give the reason under accept_risk")
+        if path in risks:
+            continue
+        what = f"{message}; if you mean it, give the reason under accept_risk"
+        if path == "security":
+            d.warnings[path] = what
+        else:
+            d.problem(path, what)
     return risks

@@ -17,6 +17,7 @@ from standfastctl.cluster.model import Cluster, Host, Node, Witness
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.fold import Told, folded
+from standfastctl.cluster.plan.tolerated import new_warnings
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.catalogue import fill, fixed, names
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
@@ -70,6 +71,9 @@ def refusals(
     found = folded(
         [*found, *_of_protocol(cluster, sets, seen), *voters, *_of_stages(cluster, seen, securing)]
     )
+    for path, what in new_warnings(cluster, sets, seen).items():
+        why, _, instead = what.partition("; ")
+        found.append(Refusal((), path, "not deployed", "new", why, instead or "correct it"))
     # With changed broker ids every partition would seem to be on the wrong brokers.
     renumbered = any(BROKER_ID in of for of in differ.values())
     return found if renumbered else [*found, *of_topics(topics)]

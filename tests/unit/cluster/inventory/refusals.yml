@@ -242,8 +242,6 @@ references:
     says: 'consumers.mine.requirements: no such file in the repository: none.txt'
   - over: 'sinks: {warehouse: {host: 127.0.0.1}}'
     says: 'sinks.warehouse.host: must be an address that every host reaches, is 127.0.0.1'
-  - over: 'security: {authority: a, revoked: [feed.2]}'
-    says: 'security.revoked[0]: feed.2 revokes nobody: the certificate of feed is for feed'
   - over: 'security: {authority: a, revoked: [operator]}'
     says: 'security.revoked[0]: operator is no application''s name'
   - over: '{applications: {old: {reads: [trades], password_file: /old}}, security: {authority: a, revoked: [old]}}'
@@ -349,8 +347,6 @@ settings:
 
 # Values that could lose data: refused until accept_risk names them. (The hint to accept_risk is left out.)
 unsafe:
-  - over: 'security: REMOVED'
-    says: 'security: is missing: whoever reaches the ports could read and delete every record; inventory/production.example.yml shows what belongs there'
   - over: 'hosts: {kafka1: {rack: a}, kafka2: {rack: b}, kafka3: {rack: b}}'
     says: 'hosts: must stand in at least 3 racks, stand in 2: one of them could take every copy that was in sync'
   - over: 'promise: {retention_days: 6}'

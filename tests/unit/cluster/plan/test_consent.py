@@ -120,26 +120,9 @@ def test_a_restore_names_a_deployed_broker_that_it_would_not_read():
     assert found.allow == "broker:4"
 
 
-@pytest.mark.parametrize(
-    ("over", "says"),
-    [
-        ("kafka: {settings: {ssl.principal.mapping.rules: 'RULE:.*/a/'}}", "decided by security"),
-        ("kafka: {settings: {listener.name.ssl.ssl.client.auth: none}}", "decided by security"),
-        ("kafka: {settings: {listener.name.a.sasl.enabled.mechanisms: PLAIN}}", "decided by"),
-        ("zookeeper: {settings: {ssl.clientAuth: none}}", "decided by security"),
-        ("feed: {settings: {enable.ssl.certificate.verification: false}}", "decided by security"),
-        ("kafka: {settings: {queued.max.requests: 2147483648}}", "type's limit"),
-    ],
-)
-def test_security_and_type_limits_hold_for_every_setting(tmp_path, over, says):
-    (problem,) = problems(tmp_path, over)
-    assert says in problem
-
-
-def test_no_accepted_risk_turns_zookeepers_acls_off(tmp_path):
-    risk = "accept_risk: [{setting: zookeeper.settings.skipACL, reason: we know better}]"
-    found = problems(tmp_path, "zookeeper: {settings: {skipACL: 'yes'}}", risk)
-    assert "zookeeper.settings.skipACL: is decided by security; it cannot be set here" in found
+def test_a_types_limit_holds_for_every_setting(tmp_path):
+    (problem,) = problems(tmp_path, "kafka: {settings: {queued.max.requests: 2147483648}}")
+    assert "type's limit" in problem
 
 
 def test_what_overrides_no_decision_of_security_is_accepted(tmp_path):
@@ -155,7 +138,7 @@ def test_what_overrides_no_decision_of_security_is_accepted(tmp_path):
         listener.name.ssl.ssl.client.auth: required
         listener.name.sasl_ssl.max.connections: 500
     """
-    assert problems(tmp_path, over) == []
+    assert loaded(tmp_path, over).warnings == {}
 
 
 def test_what_follows_from_the_longest_promise_fits_its_type(tmp_path):
