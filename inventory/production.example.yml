@@ -52,7 +52,7 @@ hosts:
   kafka3: {address: 10.0.0.13, broker_id: 3, zookeeper_id: 3}
   # kafka4: {address: 10.0.0.16, broker_id: 4}    # a broker without a voter
 
-# Two small machines that run only a ZooKeeper voter; `standfastctl preflight` checks their memory. With
+# Two small machines that run only a ZooKeeper voter, with the heap of zookeeper.heap below. With
 # them the cluster survives the loss of any two machines by itself; without them, of one. The number of
 # voters must be odd. Add or remove witnesses later with `standfastctl move-voter`.
 witnesses:

@@ -8,7 +8,7 @@ last-stand:
   means: a single broker takes all writes; in a cluster of more than three, some partitions are written with their only live replica
   after: 1.2 s
   by: guardian
-  do: "[power the other hosts on](operations.md#one-broker-is-left)"
+  do: "[power the other hosts on](two-in-the-morning.md#2-one-replica-takes-the-writes)"
 min-isr-lowered:
   means: another broker is back, but some topics still take writes with a single replica
   after: at once
@@ -23,38 +23,38 @@ gate-kafka:
   means: the start gate holds a broker back, because it would lead with a damaged replica
   after: a minute after the start at most
   by: gate
-  do: "[start the other brokers first](operations.md#a-server-does-not-start-the-gate)"
+  do: "[start the other brokers first](operations.md#start-gate)"
 mended-kafka:
   means: a broker found damaged replicas at its start, moved them aside, and is fetching them again
   after: the start
   by: gate
-  do: check the host's disk; see [what was moved aside](operations.md#a-server-does-not-start-the-gate)
+  do: check the host's disk; see [what was moved aside](operations.md#start-gate)
 gate-zookeeper:
   means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter
   after: a minute after the start at most
   by: gate
-  do: "[start the other voters first](operations.md#a-server-does-not-start-the-gate); after a last stand, `standfastctl rejoin`"
+  do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-clock:
   means: the start gate holds a broker back, because by its host's clock retention would delete records too early
   after: the start
   by: gate
-  do: "[set the clock](operations.md#a-server-does-not-start-the-gate)"
+  do: "[set the clock](operations.md#start-gate)"
 ensemble:
   means: "`standfastctl last-stand` narrowed the ZooKeeper ensemble; the alarm ends when the ensemble matches the inventory again"
   after: at once
   by: the operator's command
-  do: "[bring the other machines back](two-in-the-morning.md#5-the-way-back)"
+  do: "[bring the other machines back](two-in-the-morning.md#5-rejoin-the-others)"
   rule: standfast_ensemble_narrowed{$cluster} == 1  # the alarm is sent once, and may last for days
 no-quorum:
   means: ZooKeeper has no quorum, so no leader can be elected and no metadata can change
   after: 1 min
   by: probe
-  do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-something-cannot-be-written)
+  do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-writes-fail)
 away-HOST:
   means: a machine is down, or its broker or voter does not answer; one more failure may stop writes
   after: 3 min
   by: probe
-  do: "[power it on](operations.md#one-machine-is-dead); if it is on, read `journalctl -u kafka -u zookeeper` there"
+  do: "[power it on](two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, read `journalctl -u kafka -u zookeeper` there"
 partitions-offline:
   means: partitions have no leader, outside a last stand
   after: 1 min
@@ -79,7 +79,7 @@ restarts-UNIT:
   means: systemd restarted a unit at least three times in ten minutes, and keeps restarting it
   after: the third restart
   by: probe
-  do: find its error in `journalctl -u UNIT`
+  do: "`journalctl -u UNIT` shows its error"
 late-CONSUMER:
   means: a consumer's oldest unread record is more than a minute old
   after: 5 min
@@ -129,7 +129,7 @@ damaged-TOPIC:
   means: a consumer met a corrupt record on the partition's leader, and waits there
   after: at once
   by: collector
-  do: "[check that broker's whole log](operations.md#a-server-does-not-start-the-gate)"
+  do: "[check that broker's whole log](operations.md#check-every-segment)"
 conflict-TOPIC:
   means: a record arrived again with different content; both versions are kept
   after: at once
@@ -249,7 +249,7 @@ audit-failed:
   means: the last audit found records missing or changed in a sink, or could not read everything
   after: 30 s
   by: Prometheus
-  do: "[refill](operations.md#something-is-missing-in-a-database) while Kafka still has the records; then run `standfastctl audit` again"
+  do: "[refill](sinks.md#refill) while Kafka still has the records; then run `standfastctl audit` again"
   rule: >-
     count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))

@@ -121,7 +121,7 @@ def text() -> str:
 def _only(entry: Entry) -> str:
     """Return a heading's suffix that says which clusters have the setting."""
     if entry.when:
-        return " (where one does)"
+        return " (only if there is one)"
     secured = Stage.SECURE in entry.stages and Stage.PLAINTEXT not in entry.stages
     return " (only with `security`)" if secured else ""
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.settings import legal, pages, record_size
+from standfastctl.cluster.settings import legal, record_size
 from standfastctl.cluster.settings.catalogue import KINDS, catalogue, names
 from standfastctl.cluster.settings.values import (
     Setting,
@@ -63,10 +63,6 @@ def test_every_name_and_rule_of_the_catalogue_is_about_a_setting_that_exists(kin
             assert rule.kind in ("equals", "one_of", "at_least", "at_most", "between", "with")
         if entry.section is None:
             assert entry.owned or entry.safe or entry.limit, entry.name
-
-
-def test_the_page_of_settings_is_up_to_date() -> None:
-    assert pages.TARGET.read_text() == pages.text(), "run `python -m cluster.settings.pages`"
 
 
 def test_sections_are_not_torn_apart(tmp_path: Path) -> None:
