@@ -13,7 +13,7 @@ repos:
         language: system
         types: [python]
       - id: mypy
-        name: mypy --strict
+        name: mypy
         entry: .venv/bin/mypy
         language: system
         pass_filenames: false

@@ -10,34 +10,43 @@ VENV := .venv/bin/
 # 3: every record is there, and a pause missed its target. make has one code for all failures, and this is none.
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
-.PHONY: help setup tools dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
+.PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
   check push pages quiet five drills unit mutations lint audit-deps parts clean \
   bench bench-intake bench-store bench-metrics bench-rest bench-deploy bench-failover bench-growth
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
 
-setup: tools .venv/.whole ## the tools of this machine and the project's Python
+setup: tools .venv/.whole ## the project's Python, and the tools that the lab and the tests need
 
-tools: # what apt installs; only asked for where something is missing
-	@sh setup.sh
+tools: control # apt is only called where something is missing
+	@sh setup.sh lab java
 
-.venv/.whole: requirements.lock pyproject.toml consumers/pyproject.toml
+control: # what a deploy to your own machines needs
+	@sh setup.sh control
+
+# A .venv whose Python does not run is made anew. So is one of another Python, once the lock has changed.
+WHICH := -c 'import socket, sys; print(sys.base_prefix, sys.version)' 2>/dev/null
+ifneq ($(shell $(VENV)python -I -c 'import socket, standfastctl; print("runs")' 2>/dev/null),runs)
+.PHONY: .venv/.whole
+endif
+.venv/.whole: requirements.lock pyproject.toml consumers/pyproject.toml | control
 	@echo "standfast: installing the pinned Python packages into .venv"
-	@$(PYTHON) -m venv .venv
-	@$(VENV)pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r requirements.lock
-	@$(VENV)pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e consumers -e .
+	@rm -f $@
+	@[ "$$($(VENV)python $(WHICH))" = "$$($(PYTHON) $(WHICH))" -a -x $(VENV)pip ] || $(PYTHON) -m venv --clear .venv
+	@$(VENV)python -m pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r requirements.lock
+	@$(VENV)python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e consumers -e .
 	@echo 'import standfastctl.old_names as o; o.install()' > $$(echo .venv/lib/*/site-packages)/standfastctl_old_names.pth
 	@touch $@
 
-dist: setup ## build the Kafka, ZooKeeper and Python archives (pinned by checksum)
+dist: .venv/.whole ## build the archives now; a command that needs one builds it anyway
 	@$(VENV)python -m standfastctl.archives
 
-lab-up: setup build/lab/postgresql.password ## three hosts, two witnesses and a database on this machine
-	@$(VENV)python -m standfastctl.lab up $(if $(BARE),--bare $(BARE))
+names: setup dist ## are the committed names of Kafka's, ZooKeeper's and librdkafka's settings current?
+	@$(VENV)python -m standfastctl.archives --names
 
-build/lab/postgresql.password:
-	@mkdir -p $(@D) && umask 077 && openssl rand -hex 16 > $@
+lab-up: setup ## three hosts, two witnesses and a database on this machine
+	@$(VENV)python -m standfastctl.lab up $(if $(BARE),--bare $(BARE))
 
 lab-down: setup ## take the lab away, with all that it made
 	@$(VENV)python -m standfastctl.lab down
@@ -45,17 +54,20 @@ lab-down: setup ## take the lab away, with all that it made
 lab-status: setup ## the lab's hosts
 	@$(VENV)python -m standfastctl.lab status
 
-preflight: setup ## are the machines of INVENTORY fit to be deployed on? changes nothing there
-	@$(VENV)python -m standfastctl.verify.preflight
+# An inventory's relative paths begin here, wherever it lies.
+preflight deploy verify demo: export STANDFAST_PROJECT := $(CURDIR)
 
-deploy: setup dist ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
-	@$(VENV)pyinfra inventory/hosts.py deploy.py $(if $(filter inventory/lab.yml,$(INVENTORY)),-y)
+preflight: .venv/.whole ## are the machines of INVENTORY fit to be deployed on? changes nothing there
+	@$(VENV)standfastctl preflight
 
-verify: setup ## check everything on INVENTORY; safe on production at any time; WITHOUT= likewise
-	@$(VENV)python -m standfastctl.verify
+deploy: .venv/.whole ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
+	@$(VENV)standfastctl deploy
 
-demo: setup build/lab/postgresql.password ## bring the lab up, deploy, stream, break things, show that nothing is missing
-	@$(VENV)python -m standfastctl.drills.demo $(OR_SLOW)
+verify: .venv/.whole ## check everything on INVENTORY; safe on production at any time; WITHOUT= likewise
+	@$(VENV)standfastctl verify
+
+demo: .venv/.whole ## bring the lab up, deploy, stream, break things, show that nothing is missing
+	@$(VENV)standfastctl demo $(OR_SLOW)
 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
@@ -82,7 +94,7 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 	@sh setup.sh chromium
 	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
 
-servers: dist build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
+servers: names build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
 	@$(LAB_TESTS) --session-timeout 900 -n 4 --dist loadfile -m "not drill" tests/servers
 
 check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.py, or T="… -k kill_9"
@@ -99,7 +111,7 @@ test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
 	@$(VENV)python -m standfastctl.drills.quiet
 
-five: dist ## five brokers of which any two die, on a lab of their own
+five: setup dist ## five brokers of which any two die, on a lab of their own
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab up
 	@INVENTORY=inventory/lab-five.yml $(VENV)pytest --timeout 1800 --durations 15 tests/drills/test_five_brokers.py
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab down
@@ -107,51 +119,52 @@ five: dist ## five brokers of which any two die, on a lab of their own
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
 	@$(VENV)python -m standfastctl.drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
-unit: setup ## the unit tests: half a minute, no root
+unit: .venv/.whole ## the unit tests: half a minute, no root
 	@$(BESIDE) $(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
 
 mutations: setup ## does a test notice where a safety mechanism is taken away, in a copy? ONLY=gate for some
 	@$(VENV)python -m tests.mutations $(if $(ONLY),'$(ONLY)')
 
-lint: setup ## ruff, mypy --strict, and which folder may import which
+lint: .venv/.whole ## ruff, mypy (strict, but for the older modules that pyproject.toml lists), and which folder may import which
 	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(BESIDE) $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
 
 build/tools/.whole: standfastctl/archives/tools.lock
 build/ansible/.whole: bench/ansible/requirements.lock
 build/tools/.whole build/ansible/.whole:
-	@$(PYTHON) -m venv $(@D)
+	@$(PYTHON) -m venv --clear $(@D)
 	@$(@D)/bin/pip install --quiet --disable-pip-version-check --require-hashes -r $<
 	@touch $@
 
-audit-deps: setup build/tools/.whole ## has a Python package that is installed anywhere a known hole?
+audit-deps: .venv/.whole build/tools/.whole ## has a Python package that is installed anywhere a known hole?
 	@$(VENV)python -m standfastctl.archives.audit
 
-parts: setup build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
+parts: .venv/.whole build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m standfastctl.archives.parts
 
 bench: bench-deploy bench-failover bench-intake bench-store bench-metrics bench-growth ## all of them: hours
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
 
-bench-deploy: dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
+bench-deploy: setup dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
 	@$(VENV)python -m bench.deploy $(WITH)
 
-bench-failover: dist ## each rung 20 times, with TLS and without, against Kafka's defaults; WITH="--before COMMIT"
+bench-failover: setup dist ## each rung 20 times, with TLS and without, against Kafka's defaults; WITH="--before COMMIT"
 	@$(VENV)python -m bench.failover $(WITH)
 
-bench-growth: dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"
+bench-growth: setup dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"
 	@$(VENV)python -m bench.growth $(WITH)
 
-bench-intake: dist ## records a second and their latency: TLS, flushing, the feed, settings; best with no lab up
+bench-intake: setup dist ## records a second and their latency: TLS, flushing, the feed, settings; best with no lab up
 	@$(VENV)python -m bench.intake $(WITH)
 
-bench-store: dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
+bench-store: setup dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
 	@$(VENV)python -m bench.store
 
-bench-metrics: dist ## what the JMX agent costs: throughput with and without, a scrape at 5,000 partitions
+bench-metrics: setup dist ## what the JMX agent costs: throughput with and without, a scrape at 5,000 partitions
 	@$(VENV)python -m bench.metrics
 
 bench-rest: setup ## on the lab: memory and CPU of each Python service at rest
 	@$(VENV)python -m bench.rest
 
-clean: lab-down ## remove what was built here; the labs' images in /var/cache/standfast stay
+clean: ## remove what was built here; the labs' images in /var/cache/standfast stay
+	@$(if $(wildcard build/*/disks),$(MAKE) --no-print-directory lab-down)
 	rm -rf build .venv

@@ -1,33 +1,38 @@
 #!/bin/sh
-# Installs what this machine lacks to build the archives and to run the lab: Debian's packages, by apt.
-# Usage: sh setup.sh [PACKAGE]     (`make setup` calls it; PACKAGE is one more, with a command of its name)
+# Installs the Debian packages that this machine lacks, by apt.
+# Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium; default: the first three
 set -eu
 
 say() { echo "standfast: $*" >&2; }
 
-[ "$(uname -s)" = Linux ] || { say "$(uname -s) cannot run the lab's hosts: use a Debian or Ubuntu machine"; exit 2; }
+[ $# -gt 0 ] || set -- control lab java
+needs=" $* "
+needed() { case $needs in *" $1 "*) ;; *) return 1 ;; esac; }
 
-# A command and the package that brings it.
-missing=$(while read -r command package; do
-    command -v "$command" >/dev/null 2>&1 || [ -x "/usr/sbin/$command" ] || echo "$package"
+! needed lab || [ "$(uname -s)" = Linux ] || { say "$(uname -s) cannot run the lab's hosts: use a Debian or Ubuntu machine"; exit 2; }
+
+# A need, a command, and the package that brings it.
+missing=$(while read -r need command package; do
+    ! needed "$need" || command -v "$command" >/dev/null 2>&1 || [ -x "/usr/sbin/$command" ] || echo "$package"
 done <<PACKAGES
-mmdebstrap mmdebstrap
-systemd-nspawn systemd-container
-ip iproute2
-nft nftables
-mkfs.ext4 e2fsprogs
-losetup mount
-nsenter util-linux
-ssh openssh-client
-openssl openssl
-mvn maven
-java default-jre-headless
-python3 python3
-${1:-sh} ${1:-dash}
+control python3 python3
+control ssh openssh-client
+lab mmdebstrap mmdebstrap
+lab systemd-nspawn systemd-container
+lab ip iproute2
+lab nft nftables
+lab mkfs.ext4 e2fsprogs
+lab losetup mount
+lab nsenter util-linux
+lab ssh openssh-client
+lab openssl openssl
+java java default-jre-headless
+maven mvn maven
+chromium chromium chromium
 PACKAGES
 )
-"${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
-[ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
+! needed control || "${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
+! needed lab || [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
 missing=$(echo $missing)
 [ -n "$missing" ] || exit 0
 

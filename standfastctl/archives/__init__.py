@@ -1,10 +1,11 @@
 """Builds what the deploy sends to hosts: Kafka, ZooKeeper and the Python programs, all pinned.
 
-python -m dist [--relock] makes, where they are not up to date,
+A command builds the ones that it needs, where they are not up to date:
 
     build/dist/kafka-VERSION.tar      libs/ bin/ config/
     build/dist/zookeeper-VERSION.tar  libs/ bin/ conf/
     build/dist/host-cp311.tar         bin/standfast lib/, for the Python of the release SUITE
 
-and holds cluster/settings/names/, the settings that these versions know, against what was built.
+`python -m standfastctl.archives` builds them all. For developers, `--names` holds
+cluster/settings/names/ against what was built, which needs Java; `--relock` needs Maven too.
 """

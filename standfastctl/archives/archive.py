@@ -106,7 +106,7 @@ def inspect(path: Path, service: str = "kafka") -> Layout:
         with tarfile.open(path, "r:gz" if compressed else "r:") as tar:
             names = [os.path.normpath(member.name) for member in tar if member.isfile()]
     except FileNotFoundError:
-        raise BuildError(place, "no such archive; `make dist` builds ours") from None
+        raise BuildError(place, "no such archive: correct its path in the inventory") from None
     except (tarfile.TarError, EOFError, OSError) as error:
         raise BuildError(
             place, f"is no whole tar or tar.gz: {error}; fetch or build it again"

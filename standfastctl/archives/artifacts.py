@@ -6,13 +6,13 @@ from __future__ import annotations
 
 import hashlib
 import platform
-import threading
 from functools import cache
 from pathlib import Path
 
-from standfastctl.archives import crypto, jars, pytree, stamp
+from standfastctl.archives import crypto, jars, pytree, servers, stamp
 from standfastctl.archives.archive import Layout, inspect
 from standfastctl.archives.errors import BuildError
+from standfastctl.archives.stamp import OUT
 from standfastctl.cluster.files.layout import OURS, PROGRAMS
 from standfastctl.cluster.files.render import Artifact, Artifacts
 from standfastctl.cluster.model import Cluster, Script, Server
@@ -20,9 +20,7 @@ from standfastctl.cluster.releases import RELEASES
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
 from standfastctl.paths import PROJECT
 
-OUT = PROJECT / "build" / "dist"
 KEPT = 12  # hexadecimal digits of a SHA-256 in a folder's name
-_building = threading.Lock()  # every host asks for the same archives at the same time
 
 
 def artifacts(cluster: Cluster) -> Artifacts:
@@ -59,11 +57,11 @@ def _locked(name: str) -> Artifact:
     return Artifact(f"{PROGRAMS}/{name}/{version}-{jar.sha256[:KEPT]}", version=version)
 
 
+@cache
 def agent_archive() -> Path:
-    """Prometheus' JMX agent. Raises BuildError where it was not built."""
-    if not (archive := OUT / f"agent-{_locked('agent').version}.tar").exists():
-        raise BuildError(str(archive), "is missing: make dist")
-    return archive
+    """Prometheus' JMX agent, built where it is not up to date. Raises BuildError."""
+    servers.build("agent")
+    return servers.place("agent")
 
 
 def crypto_place(machine: str) -> Path:
@@ -74,8 +72,7 @@ def crypto_place(machine: str) -> Path:
 @cache
 def crypto_archive(machine: str) -> Path:
     """That archive, built where it is not up to date. Raises BuildError."""
-    with _building:
-        crypto.build(machine, crypto_place(machine))
+    crypto.build(machine, crypto_place(machine))
     return crypto_place(machine)
 
 
@@ -83,6 +80,11 @@ def _inspected(server: Server, service: str) -> Layout:
     """The layout of a server's archive, once it has the checksum that the inventory gives it. The
     machines check what arrives there.
     """
+    servers.provide(service, server.archive)
+    if server.archive.parent == OUT and not server.archive.exists():
+        ours = servers.place(service).relative_to(PROJECT)
+        what = f"no such archive: this release builds {ours}; name that as {service}.archive"
+        raise BuildError(str(server.archive), what)
     if wanted := server.checksum:
         kind = "sha256" if len(wanted) == 64 else "sha512"
         try:
@@ -91,7 +93,7 @@ def _inspected(server: Server, service: str) -> Layout:
         except FileNotFoundError:
             found = wanted  # which is said below
         if found != wanted:
-            ours = "`make dist` builds it from the jars that dist/jars.lock pins: remove this key"
+            ours = "Standfast builds it from the jars that its jars.lock pins: remove this key"
             remedy = ours if server.archive.parent == OUT else "fetch it again"
             what = f"is {wanted[:12]}…, and {server.archive} has {found[:12]}…: {remedy}"
             raise BuildError(f"{service}.checksum", what)
@@ -110,16 +112,14 @@ def host_archive(release: str, machine: str) -> Path:
     up to date. Raises BuildError.
     """
     python, out = _tree("host", release, machine)
-    with _building:
-        pytree.build_host(python, out, machine)
+    pytree.build_host(python, out, machine)
     return out
 
 
 def script_archive(script: Script, release: str, machine: str) -> Path:
     """The libraries that a user's script requires, likewise. Raises BuildError."""
     python, out = _tree(script.name, release, machine)
-    with _building:
-        return pytree.build_tree(_requirements(script), python, out, machine)
+    return pytree.build_tree(_requirements(script), python, out, machine)
 
 
 def _tree(name: str, release: str, machine: str) -> tuple[str, Path]:

@@ -1,4 +1,4 @@
-"""`python -m dist.audit`: has a Python package that is installed anywhere a known hole?
+"""`python -m standfastctl.archives.audit`: has a locked Python package a known hole?
 
 pip-audit asks a database. Where it reaches none it finds no hole, and ends well: here that is told.
 """

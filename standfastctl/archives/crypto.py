@@ -17,7 +17,6 @@ from pathlib import Path, PurePosixPath
 from standfastctl.archives import archive, jars, stamp
 from standfastctl.archives.archive import Member
 from standfastctl.archives.errors import BuildError
-from standfastctl.archives.pytree import CACHE
 
 # Maven's classifier, by what `uname -m` says.
 CLASSIFIERS = {"x86_64": "linux-x86_64", "aarch64": "linux-aarch_64"}
@@ -33,11 +32,11 @@ def build(machine: str, out: Path) -> bool:
     lock = jars.read_lock()
     (jar,) = (of for of in lock["crypto"].values() if CLASSIFIERS[machine] in of.name)
     inputs = stamp.digest([jar.sha256, Path(__file__), Path(archive.__file__)])
-    if stamp.is_fresh(out, inputs):
-        return False
-    archive.write(out, members(jars.fetch("crypto", lock, CACHE) / jar.name))
-    stamp.note(out, inputs)
-    return True
+
+    def write() -> None:
+        archive.write(out, members(jars.fetch("crypto", lock, stamp.CACHE) / jar.name))
+
+    return stamp.make(out, inputs, write)
 
 
 def members(jar: Path) -> list[Member]:

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
+from standfastctl.errors import StandfastError
 
-class BuildError(Exception):
+
+class BuildError(StandfastError):
     """Something a person has to act on.
 
     `place` names the file, jar or tool; `what` says what is wrong, and what to do.
     """
-
-    def __init__(self, place: str, what: str) -> None:
-        super().__init__(f"{place}: {what}")
-        self.place = place
-        self.what = what

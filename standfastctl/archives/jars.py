@@ -1,6 +1,6 @@
 """Maven's jars, held against the lock file.
 
-`dist/jars.lock` has one line a jar, in a section for each archive:
+`jars.lock` has one line a jar, in a section for each archive:
 
     [kafka]
     <sha256>  <file name>  <group:artifact:version>
@@ -13,35 +13,25 @@ import re
 import shutil
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from standfastctl.archives import stamp
+from standfastctl.archives import maven, stamp
 from standfastctl.archives.archive import sha256
 from standfastctl.archives.errors import BuildError
-from standfastctl.paths import PROJECT
 
 HERE = Path(__file__).parent
 LOCK = "jars.lock"  # in the folder of the poms
-RELOCK = "python -m dist --relock"
+RELOCK = "python -m standfastctl.archives --relock"
 PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 # Natives of systems that no host runs.
 EXCLUDED_CLASSIFIERS = "osx-x86_64,osx-aarch_64,windows-x86_64"
 MAVEN_SECONDS = 900
-REPOSITORY = Path.home() / ".m2" / "repository"
-# Maven cannot pin a plugin by checksum, so a build lets none run. Maven itself fetches a project's
-# jars first, and then stops at this part of the plugin, which is nowhere.
-BARRED = "no-plugin-may-run"
-_BAR = f"""<build><plugins><plugin>
-  <artifactId>{PLUGIN.split(":")[1]}</artifactId><version>{PLUGIN.split(":")[2]}</version>
-  <dependencies><dependency>
-    <groupId>standfast</groupId><artifactId>{BARRED}</artifactId><version>1</version>
-    <scope>system</scope><systemPath>/dev/null/{BARRED}</systemPath>
-  </dependency></dependencies>
-</plugin></plugins></build></project>"""
 _HEADER = """\
 # Every jar of the archives: SHA-256, file, Maven coordinates. One that differs stops the build.
-# Made by `python -m dist --relock` from the poms beside it.
+# Made by `python -m standfastctl.archives --relock` from the poms beside it.
 """
 
 
@@ -70,7 +60,7 @@ def read_lock(path: Path = HERE / LOCK) -> Lock:
         lines = path.read_text().splitlines()
     except FileNotFoundError:
         raise BuildError(
-            str(path), f"is missing: take it from git, or write it with `{RELOCK}`"
+            str(path), f"is missing: install again; in a checkout `{RELOCK}` writes it"
         ) from None
     section: dict[str, Jar] | None = None
     for number, line in enumerate(lines, 1):
@@ -105,32 +95,41 @@ def version_of(pom: Path, artifact: str) -> str:
     return match[1]
 
 
-def fetch(archive: str, lock: Lock, cache: Path, pins: Path = HERE) -> Path:
-    """A folder with exactly the locked jars of `archive` ("kafka" or "zookeeper"), whose pom lies
-    in `pins`.
+def fetch(archive: str, lock: Lock, cache: Path) -> Path:
+    """A folder in `cache` with exactly the locked jars of `archive` ("kafka" or "zookeeper").
 
-    Taken from `cache` or from Maven's own folder, where that has them all; else Maven fetches them.
-    Raises BuildError that names the first jar that differs or is missing.
+    What it lacks comes from Maven's local repository, else from the remote one. Raises BuildError
+    for the first jar that differs or cannot be had, and OSError. The others are kept.
     """
-    folder = cache / "jars" / archive
-    wanted = lock.get(archive, {})
-    if folder.is_dir() and _hashes(folder) == {name: jar.sha256 for name, jar in wanted.items()}:
-        return folder
-    with tempfile.TemporaryDirectory(dir=_made(cache), prefix="maven-") as temp:
-        pom, found = Path(temp) / "pom.xml", _made(Path(temp) / "jars")
-        paths = [REPOSITORY / jar.folder / jar.name for jar in wanted.values()]
-        if not all(path.exists() for path in paths):
-            pom.write_text((pins / f"{archive}.pom.xml").read_text().replace("</project>", _BAR))
-            if BARRED not in (said := _maven(pom, f"{PLUGIN}:list").stdout):
-                raise BuildError("mvn", _reason(said, archive))
-        for path in filter(Path.exists, paths):
-            shutil.copy(path, found)
-        if problems := differences(archive, wanted, _hashes(found), pins):
-            more = f" (and {len(problems) - 1} more like this)" if len(problems) > 1 else ""
-            raise BuildError(problems[0].place, problems[0].what + more)
-        shutil.rmtree(folder, ignore_errors=True)
-        found.replace(_made(folder.parent) / archive)
+    folder, wanted = _made(cache / "jars" / archive), lock.get(archive, {})
+    for name, found in _hashes(folder).items():
+        if name not in wanted or wanted[name].sha256 != found:
+            (folder / name).unlink()
+    if missing := [jar for jar in wanted.values() if not (folder / jar.name).exists()]:
+        settings = maven.Settings()
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda jar: _bring(jar, settings, folder), missing))
     return folder
+
+
+def _bring(jar: Jar, settings: maven.Settings, folder: Path) -> None:
+    path, part = f"{jar.folder}/{jar.name}", folder / f"{jar.name}.part"
+    try:
+        with suppress(OSError):
+            shutil.copyfile(settings.local / path, part)
+        if not part.exists() or sha256(part) != jar.sha256:
+            remote = settings.remote()
+            remote.download(path, part)
+            if (found := sha256(part)) != jar.sha256:
+                what = (
+                    f"from {remote} has SHA-256 {found[:12]}…, the pinned one is "
+                    f"{jar.sha256[:12]}…: not used. Check that repository and any proxy before "
+                    f"it, or name another in {maven.VARIABLE}"
+                )
+                raise BuildError(jar.name, what)
+        part.replace(folder / jar.name)
+    finally:
+        part.unlink(missing_ok=True)
 
 
 def resolve(archive: str, cache: Path, pins: Path = HERE) -> dict[str, Jar]:
@@ -154,30 +153,6 @@ def resolve(archive: str, cache: Path, pins: Path = HERE) -> dict[str, Jar]:
     }
 
 
-def differences(
-    archive: str, wanted: dict[str, Jar], found: dict[str, str], pins: Path = HERE
-) -> list[BuildError]:
-    """Each locked jar that `found` (file name -> SHA-256) lacks, or has with another content."""
-    problems = []
-    place = os.path.relpath(pins, PROJECT)
-    for name, jar in sorted(wanted.items()):
-        if name not in found:
-            what = (
-                f"is in {place}/{LOCK}, but {place}/{archive}.pom.xml does not bring it; "
-                f"if that is meant, run `{RELOCK}` and look at the diff"
-            )
-        elif found[name] != jar.sha256:
-            what = (
-                f"differs from {place}/{LOCK} (locked {jar.sha256[:12]}…, "
-                f"found {found[name][:12]}…): delete ~/.m2/repository/{jar.folder} and run again; "
-                "if it differs still, somebody changed it: do not use it"
-            )
-        else:
-            continue
-        problems.append(BuildError(f"{archive}: {name}", what))
-    return problems
-
-
 def _made(folder: Path) -> Path:
     folder.mkdir(parents=True, exist_ok=True)
     return folder
@@ -190,7 +165,7 @@ def _hashes(folder: Path) -> dict[str, str]:
 def _maven(pom: Path, *words: str) -> subprocess.CompletedProcess[str]:
     command = [
         "mvn", "--batch-mode", "--quiet", "--strict-checksums", "-Dstyle.color=never",
-        f"-Dmaven.repo.local={REPOSITORY}", "--file", str(pom), *words,
+        "--file", str(pom), *words,
     ]  # fmt: skip
     try:
         return subprocess.run(

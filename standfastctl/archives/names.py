@@ -1,7 +1,7 @@
 """The settings that these versions of Kafka, ZooKeeper and librdkafka know, in
 cluster/settings/names/*.json.
 
-Kafka and librdkafka print their own. ZooKeeper has no list: `dist/zookeeper-settings.txt` is ours,
+Kafka and librdkafka print their own. ZooKeeper has no list: `zookeeper-settings.txt` is ours,
 and each name in it must be found in ZooKeeper's classes.
 """
 
@@ -89,7 +89,7 @@ def zookeeper(libs: Path, table: Path = ZOOKEEPER_SETTINGS) -> Names:
     for number, line in enumerate(table.read_text().splitlines(), 1):
         if not line.strip() or line.startswith("#"):
             continue
-        place = f"dist/{table.name}:{number}"
+        place = f"archives/{table.name}:{number}"
         kind, name, type_, default = (*line.split(maxsplit=3), "")[:4]
         stem = name.rstrip("*")
         if (
@@ -158,7 +158,7 @@ def check(fresh: dict[str, Names], folder: Path = FOLDER) -> None:
     for title, names in fresh.items():
         path = folder / f"{title}.json"
         place = f"cluster/settings/names/{title}.json"
-        how = "`python -m dist --relock` writes it anew; look at the diff"
+        how = "`python -m standfastctl.archives --relock` writes it anew; look at the diff"
         try:
             known = json.loads(path.read_text())
         except FileNotFoundError:
@@ -185,7 +185,7 @@ def plausible(fresh: dict[str, Names]) -> None:
         if len(names) < FEWEST[title]:
             what = f"only {len(names)} settings were understood, {FEWEST[title]} or more expected"
             raise BuildError(
-                f"cluster/settings/names/{title}.json", f"{what}: dist/names.py needs a look"
+                f"cluster/settings/names/{title}.json", f"{what}: archives/names.py needs a look"
             )
 
 

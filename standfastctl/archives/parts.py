@@ -1,4 +1,4 @@
-"""`python -m dist.parts`: every jar and every Python package, as a CycloneDX list for scanners."""
+"""`python -m standfastctl.archives.parts`: every jar and Python package, as a CycloneDX list."""
 
 from __future__ import annotations
 

@@ -21,10 +21,9 @@ from pathlib import Path
 from standfastctl.archives import archive, stamp
 from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.releases import RELEASES
-from standfastctl.paths import HOME, PROJECT
+from standfastctl.paths import HOME
 
 CONSUMERS = HOME / "consumers"
-CACHE = PROJECT / "build/cache"
 # No wheel may ask for a newer glibc than the oldest release has.
 GLIBC = min(release.glibc for release in RELEASES.values())
 EPOCH = str(archive.MTIME)
@@ -56,8 +55,10 @@ def build_host(python: str, out: Path, machine: str = platform.machine()) -> boo
     files = sources()
     names = [str(path.relative_to(CONSUMERS)) for path in files]
     inputs = stamp.digest([python, machine, *names, *files, lock, Path(__file__)])
-    if stamp.is_fresh(out, inputs):
-        return False
+    return stamp.make(out, inputs, lambda: _write_host(files, lock, python, machine, out))
+
+
+def _write_host(files: list[Path], lock: Path, python: str, machine: str, out: Path) -> None:
     with tempfile.TemporaryDirectory(dir=_cache(), prefix="tree-") as folder:
         temp = Path(folder)
         wheel = _own_wheel(files, temp)
@@ -69,8 +70,6 @@ def build_host(python: str, out: Path, machine: str = platform.machine()) -> boo
         launcher = _LAUNCHER.format(version=tuple(map(int, python.split("."))), python=python)
         start = archive.Member("bin/standfast", 0o755, launcher.encode())
         archive.write(out, [start, *_members(temp / "lib")])
-    stamp.note(out, inputs)
-    return True
 
 
 def build_tree(
@@ -84,12 +83,14 @@ def build_tree(
     if not requirements.is_file():
         raise BuildError(str(requirements), "no such requirements file")
     inputs = stamp.digest([python, machine, requirements, Path(__file__)])
-    if not stamp.is_fresh(out, inputs):
+
+    def write() -> None:
         with tempfile.TemporaryDirectory(dir=_cache(), prefix="tree-") as folder:
             temp = Path(folder)
             _install(requirements, python, machine, temp / "lib", str(requirements))
             archive.write(out, _members(temp / "lib"))
-        stamp.note(out, inputs)
+
+    stamp.make(out, inputs, write)
     return out
 
 
@@ -107,8 +108,8 @@ def unpack_librdkafka(tar: Path, into: Path) -> Path:
 
 
 def _cache() -> Path:
-    CACHE.mkdir(parents=True, exist_ok=True)
-    return CACHE
+    stamp.CACHE.mkdir(parents=True, exist_ok=True)
+    return stamp.CACHE
 
 
 def sources() -> list[Path]:
@@ -202,7 +203,7 @@ def _reason(output: str) -> str:
         return "the disk is full: make room and run again"
     if "No module named" in output:
         missing = output.rsplit("No module named", 1)[1].strip().splitlines()[0]
-        return f"this Python has no module {missing}: run `make setup`, and this with its Python"
+        return f"this Python has no module {missing}: install standfastctl again, with its dependencies"
     if match := re.search(r"DO NOT MATCH THE HASHES.*?\n\s+(\S.*?) from ", output, re.DOTALL):
         return (
             f"{match[1]}: what was fetched differs from its locked hash; not used. Run again, once"

@@ -2,12 +2,55 @@
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import json
-from collections.abc import Iterable
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from standfast.supervision import turns
 from standfastctl.archives.archive import sha256
+from standfastctl.archives.errors import BuildError
+from standfastctl.paths import PROJECT
+
+CACHE, OUT = PROJECT / "build/cache", PROJECT / "build/dist"
+WAIT_SECONDS = 1800  # for another command's build
+
+
+def make(out: Path, inputs: str, build: Callable[[], None]) -> bool:
+    """Call `build`, which writes `out`; False where that was up to date. Raises BuildError."""
+    if is_fresh(out, inputs):
+        return False
+    with building(out):
+        if is_fresh(out, inputs):  # the command that we waited for has built it
+            return False
+        print(f"standfast: building {out.name}", file=sys.stderr, flush=True)
+        build()
+        note(out, inputs)
+    return True
+
+
+@contextmanager
+def building(out: Path) -> Iterator[None]:
+    """Exclude the project's other builds, of any process or thread. An OSError inside becomes a
+    BuildError.
+    """
+    try:
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with (CACHE / "lock").open("a") as lock:
+            for _ in turns(WAIT_SECONDS, 0.1):
+                with suppress(BlockingIOError):
+                    fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    break
+            else:
+                what = f"another command has been building for {WAIT_SECONDS} s: end it"
+                raise BuildError(lock.name, what)
+            yield
+    except OSError as error:  # a full disk, a folder that may not be written
+        what = f"{error.strerror or error}: correct that, and run again"
+        raise BuildError(str(error.filename or out), what) from None
 
 
 def digest(parts: Iterable[str | bytes | Path]) -> str:

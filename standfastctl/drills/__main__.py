@@ -54,7 +54,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _parsed(arguments: list[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m drills", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m standfastctl.drills", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="the same seed, the same faults")
     length = parser.add_mutually_exclusive_group()
     length.add_argument(
@@ -76,7 +76,7 @@ def _command(options: argparse.Namespace) -> str:
     words = [f"{name} {value:g}" for name, value in given.items() if value]
     words += [f"--rate {options.rate:g}"] if options.rate != RATE else []
     words += [f"--only {shlex.quote(options.only)}"] if options.only else []
-    return " ".join([".venv/bin/python -m drills", f"--seed {options.seed}", *words])
+    return " ".join([".venv/bin/python -m standfastctl.drills", f"--seed {options.seed}", *words])
 
 
 def _wanted(options: argparse.Namespace) -> int:

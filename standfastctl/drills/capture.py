@@ -53,7 +53,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Capture the states that are named. Returns the exit code."""
     known = [*STATES, UNREADABLE]
     parser = argparse.ArgumentParser(
-        prog="python -m drills.capture",
+        prog="python -m standfastctl.drills.capture",
         description="Bring a lab into states of illness, and store what it answers.",
         epilog="the states: " + ", ".join(known),
     )

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import math
 import os
+import shlex
+import shutil
+import sys
+from pathlib import Path
 
 from rich.console import Group, RenderableType
 from rich.table import Table
@@ -71,27 +75,44 @@ def _count(number: int) -> Text:
     return Text(f"{number:,}", "bold red" if number else "bold green")
 
 
+def _typed(program: Path) -> str:
+    """How this user runs a program as root, in the project folder."""
+    typed = str(program.relative_to(PROJECT) if program.is_relative_to(PROJECT) else program)
+    return ("sudo " if "SUDO_USER" in os.environ else "") + shlex.quote(typed)
+
+
+def _standfastctl() -> str:
+    """The command as this user must type it: its name alone only where PATH leads to it."""
+    own, found = Path(sys.executable).with_name("standfastctl"), shutil.which("standfastctl")
+    on_path = found and (not own.exists() or own.samefile(found))
+    return _typed(Path("standfastctl") if on_path else own)
+
+
 def try_next(cluster: Cluster, page: str) -> RenderableType:
     """Return three commands to try, ready to paste, and the address of the `page`."""
     shown = os.path.relpath(cluster.path, PROJECT)
-    given = "" if shown == "inventory/lab.yml" else f"INVENTORY={shown} "
+    given = "" if shown == "inventory/lab.yml" else f" --inventory {shlex.quote(shown)}"
+    ctl, lab = _standfastctl() + given, f"{_typed(Path(sys.executable))} -m standfastctl.lab{given}"
     host = next(iter(cluster.hosts))
     # Escape $KAFKA: the host's login shell defines it, the user's own shell does not.
     who = " --command-config \\$KAFKA_CLIENT" if cluster.tls else ""
     topics = f"'kafka-topics.sh --bootstrap-server \\$KAFKA{who} --describe --topic trades'"
     commands = {
         "every topic's leaders and in-sync replicas, asked on a host": (
-            f'{given}.venv/bin/python -m lab ssh {host} "bash -lc {topics}"'
+            f'{lab} ssh {host} "bash -lc {topics}"'
         ),
-        "the cluster's page, live in your browser": f"{given}.venv/bin/fab page --serve",
-        "check everything, as on a production cluster": f"{given}standfastctl verify",
+        "the cluster's page, live in your browser": f"{ctl} page --serve",
+        "check everything, as on a production cluster": f"{ctl} verify",
     }
     lines = [Text("\nThe lab is up. Three things to try next:", "bold")]
+    if Path.cwd() != PROJECT:
+        there = shlex.quote(os.path.relpath(PROJECT))
+        lines.append(Text(f"  cd {there}", "cyan", no_wrap=True, overflow="ignore"))
     for why, command in commands.items():
         lines += [
             Text(f"  {command}", "cyan", no_wrap=True, overflow="ignore"),
             Text(f"      {why}", "dim"),
         ]
-    lines += [Text(f"`{given}make lab-down` takes the lab away.", "dim")]
+    lines += [Text(f"`{ctl} demo --down` takes the lab away.", "dim")]
     lines += [Text.assemble(("\nAll of it on one page: ", "bold"), (page, "cyan"))]
     return Group(*lines)

@@ -7,6 +7,7 @@ Exits with 3 if all of that holds but a pause was longer than its target.
 from __future__ import annotations
 
 import argparse
+import os
 import signal
 import subprocess
 import sys
@@ -14,9 +15,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from standfastctl import connect
+from standfastctl import connect, project
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import deploys, fab, hosts, monitor, power
+from standfastctl.drills import demo_setup, deploys, fab, hosts, monitor, power
 from standfastctl.drills.closing import closing_table, ladder_table, missed, try_next
 from standfastctl.drills.judge.ladder import SLOW
 from standfastctl.drills.outside import outside
@@ -25,8 +26,10 @@ from standfastctl.drills.screen import Screen
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, Overdue, now, wait_until
 from standfastctl.drills.watch import Watch
+from standfastctl.errors import RefusedError, ending
+from standfastctl.lab import network, require
 from standfastctl.lab.machine import Lab, LabError
-from standfastctl.paths import PROJECT
+from standfastctl.paths import INSTALLED, PROJECT
 from standfastctl.tasks.monitoring import page
 
 FOLDER = PROJECT / "build" / "demo"
@@ -39,13 +42,34 @@ class Failed(Exception):
     """A step did not succeed: one sentence, and where to read more."""
 
 
-def main() -> int:
-    """Run the demo; return its exit code."""
-    argparse.ArgumentParser(prog="python -m drills.demo", description=__doc__).parse_args()
-    cluster = connect.cluster()
-    if not cluster.is_lab:
-        path = cluster.path.name
-        connect.die(f"{path}: is no lab, and the demo kills what it runs on (INVENTORY=…)", code=2)
+def main(arguments: list[str] | None = None) -> int:
+    """Run the demo, or take its lab away; return the exit code."""
+    parser = argparse.ArgumentParser(prog="standfastctl demo", description=__doc__)
+    parser.add_argument("--down", action="store_true", help="take the lab away")
+    down = parser.parse_args(arguments).down
+    with ending("demo"):
+        if INSTALLED and not os.environ.get(project.INVENTORY):
+            require.linux_and_root()
+            demo_setup.restart_in(demo_setup.folder(Path.cwd()), ["--down"] if down else [])
+        cluster = connect.cluster()
+        if not cluster.is_lab:
+            what = "is no lab, and the demo kills what it runs on: name no inventory"
+            connect.die(f"{cluster.path.name}: {what}", code=2)
+        require.linux_and_root()
+        lab = Lab.load(cluster.path)
+        if down:
+            lab.down()
+            print(f"The lab is down. Archives and logs stay in {PROJECT / 'build'}.")
+            return 0
+        demo_setup.install_tools()
+        if network.exists(lab.plan.title) and not (lab.plan.folder / "base").exists():
+            what = f"the lab {lab.plan.name} is up, and belongs to another folder"
+            raise RefusedError(f"{what}: run the demo there, or take it away with `demo --down`")
+        return _run(cluster)
+
+
+def _run(cluster: Cluster) -> int:
+    os.environ.update(fab.environment(cluster.path))
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     FOLDER.mkdir(parents=True, exist_ok=True)
@@ -57,7 +81,7 @@ def main() -> int:
     except Failed as error:
         connect.die(str(error))
     except KeyboardInterrupt:
-        connect.die("interrupted; nothing was killed, and `make demo` goes on from here", code=130)
+        connect.die("interrupted; nothing was killed, and the same command resumes", code=130)
     return Demo(cluster, screen).run()
 
 
@@ -71,7 +95,7 @@ def build(screen: Screen) -> None:
         log = FOLDER / f"{name}.log"
         with log.open("w") as file:
             code = subprocess.run(
-                [sys.executable, "-m", name, *words],
+                [sys.executable, "-m", f"standfastctl.{name}", *words],
                 cwd=PROJECT,
                 stdin=subprocess.DEVNULL,
                 stdout=file,
@@ -82,7 +106,7 @@ def build(screen: Screen) -> None:
             raise Failed(f"{what}: {_last_words(log)}")
 
     with screen.doing("Building the archives and the hosts"), ThreadPoolExecutor() as pool:
-        archives = pool.submit(one, "the archives", "dist")
+        archives = pool.submit(one, "the archives", "archives")
         for future in archives, pool.submit(one, "the hosts", "lab", "up"):
             future.result()
 
@@ -90,7 +114,7 @@ def build(screen: Screen) -> None:
 def deploy(screen: Screen, cluster: Cluster) -> None:
     """Deploy as a person would, with the output in a file; roll if stale. Raises Failed."""
     log = FOLDER / "deploy.log"
-    with screen.doing("Deploying: pyinfra inventory/hosts.py deploy.py") as at:
+    with screen.doing("Deploying: standfastctl deploy") as at:
         done = deploys.followed(cluster.path, log, at)
         if done.code:
             raise Failed(f"the deploy: {_last_words(log)}")
@@ -103,7 +127,7 @@ def deploy(screen: Screen, cluster: Cluster) -> None:
 
 def _last_words(log: Path) -> str:
     lines = [line for line in log.read_text().splitlines() if line.strip()][-6:]
-    return "\n  ".join([f"failed (all of it: {log.relative_to(PROJECT)})", *lines])
+    return "\n  ".join([f"failed (all of it: {os.path.relpath(log)})", *lines])
 
 
 # --- the demo itself ---
@@ -264,13 +288,10 @@ class Demo:
         return f"acknowledgements paused for {pause.worst:.1f} s at most"
 
     def verify(self) -> bool:
-        """Run the verification as `make verify` does. Returns whether it passed."""
+        """Run `standfastctl verify`. Returns whether it passed."""
         self.screen.say("standfastctl verify: is the cluster what the inventory says?")
         self.screen.console.file.flush()
-        done = subprocess.run(
-            [sys.executable, "-m", "standfastctl.verify"], cwd=PROJECT, check=False
-        )
-        return done.returncode == 0
+        return subprocess.run([*fab.PROGRAM, "verify"], cwd=PROJECT, check=False).returncode == 0
 
     def leave_whole(self, why: str, code: int) -> int:
         """Stop the feed, switch on what was killed, and say how things stand. Returns `code`."""
@@ -288,7 +309,7 @@ class Demo:
             say(f"the cluster is whole: {self.stream.acknowledged:,} records were acknowledged")
         except (KeyboardInterrupt, Overdue, LabError, OSError) as error:
             say(str(error) or "interrupted again", "bold red")
-            say("the lab is not whole: `make demo` brings it back, `make lab-down` takes it away")
+            say("the lab is not whole: the demo brings it back, `demo --down` takes it away")
         return code
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
 import sys
@@ -13,7 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from standfastctl.paths import HOME
+from standfastctl.drills import fab
+from standfastctl.paths import HOME, PROJECT
 
 COMMAND = (
     str(Path(sys.executable).parent / "pyinfra"),
@@ -52,7 +52,7 @@ def deploy(inventory: Path, *arguments: str, seconds: float = 900) -> Deployed:
     done = subprocess.run(
         [*COMMAND, "--json", *arguments],
         cwd=HOME,
-        env={**os.environ, "INVENTORY": str(inventory)},
+        env=fab.environment(inventory),
         capture_output=True,
         text=True,
         timeout=seconds,
@@ -74,9 +74,9 @@ def followed(inventory: Path, log: Path, stage: Callable[[str], None]) -> Deploy
     with (
         log.open("w") as file,
         subprocess.Popen(
-            COMMAND,
-            cwd=HOME,
-            env={**os.environ, "INVENTORY": str(inventory)},
+            [*fab.PROGRAM, "deploy", "--yes", "-v"],
+            cwd=PROJECT,
+            env=fab.environment(inventory),
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

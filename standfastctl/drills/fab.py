@@ -1,4 +1,4 @@
-"""Runs a task as a person would: `fab …` in a process of its own, that can be killed."""
+"""Runs a task as a person would: `standfastctl …` in a process that can be killed."""
 
 from __future__ import annotations
 
@@ -12,10 +12,16 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from standfastctl import project
 from standfastctl.drills.wait import NotYet, wait_until
 from standfastctl.paths import PROJECT
 
-FAB = str(Path(sys.executable).parent / "fab")
+PROGRAM = (sys.executable, "-m", "standfastctl")
+
+
+def environment(inventory: Path) -> dict[str, str]:
+    """The environment of a child process that acts on `inventory`, in this project folder."""
+    return {**os.environ, project.INVENTORY: str(inventory), project.PROJECT: str(PROJECT)}
 
 
 @dataclass(frozen=True)
@@ -35,9 +41,9 @@ class Running:
         self._lines: list[str] = []
         self._looked_at = 0
         self._process = subprocess.Popen(
-            [FAB, *words],
+            [*PROGRAM, *words],
             cwd=PROJECT,
-            env={**os.environ, "INVENTORY": str(inventory)},
+            env=environment(inventory),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

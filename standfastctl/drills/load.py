@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import json
+import os
 import re
 import signal
 import subprocess
@@ -19,6 +20,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.settings.values import producer_settings
 from standfastctl.drills.history import History
 from standfastctl.drills.wait import LONG, Ended, Overdue, now, wait_until
+from standfastctl.paths import HOME
 
 DRAIN = 60  # seconds in which a feed that was asked to stop has everything acknowledged
 PR_SET_PDEATHSIG = 1
@@ -82,6 +84,7 @@ class Load:
                 [*self._command, *(["--resume"] if resume else [])],
                 stdout=subprocess.PIPE,
                 stderr=log,
+                env=os.environ | {"PYTHONPATH": str(HOME / "consumers")},  # our `standfast`
                 text=True,
                 # Ctrl-C is for the drill to handle: it stops the feed in its own time.
                 start_new_session=True,

@@ -26,7 +26,9 @@ RATE = 30.0  # records a second: within what the lab promises for a day
 
 def main() -> int:
     """Run it; returns the exit code."""
-    parser = argparse.ArgumentParser(prog="python -m drills.quiet", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m standfastctl.drills.quiet", description=__doc__
+    )
     parser.add_argument("--minutes", type=float, default=60, help="in all (default: 60)")
     parser.add_argument("--rest", type=float, default=2, help="minutes after a roll (default: 2)")
     args = parser.parse_args()

@@ -1,4 +1,4 @@
-"""The lab's commands: `python -m lab COMMAND`, from the repository's root."""
+"""The lab's commands: `python -m standfastctl.lab COMMAND`, in the project folder."""
 
 import argparse
 import json
@@ -41,7 +41,7 @@ ON_HOSTS = ("boot", "power-off", "reboot", "kill", "cut", "replace", "freeze", "
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
-    parser = argparse.ArgumentParser(prog="python -m lab", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m standfastctl.lab", description=__doc__)
     parser.add_argument(
         "--inventory",
         default=os.environ.get("INVENTORY", "inventory/lab.yml"),

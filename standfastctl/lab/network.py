@@ -10,6 +10,7 @@ from pathlib import Path
 
 from standfastctl.lab.plan import Machine, Plan
 from standfastctl.lab.shell import LabError, run
+from standfastctl.paths import INSTALLED
 
 NAMESPACES = Path("/run/netns")
 CLONE_NEWNET = 0x40000000
@@ -31,7 +32,8 @@ def enter(lab: str) -> None:
     try:
         fd = os.open(NAMESPACES / f"{lab}-lab", os.O_RDONLY | os.O_CLOEXEC)
     except OSError:
-        raise LabError(f"lab {lab}", "is not up: bring it up with `make lab-up`") from None
+        how = "standfastctl demo" if INSTALLED else "make lab-up"
+        raise LabError(f"lab {lab}", f"is not up: bring it up with `{how}`") from None
     try:
         setns(fd)
     except OSError as error:

@@ -6,15 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from standfast.supervision import turns
+from standfastctl.errors import StandfastError
 
 
-class LabError(Exception):
+class LabError(StandfastError):
     """What is wrong and what to do, in one line; `place` is where (a file, a host, a setting)."""
-
-    exit_code = 1
-
-    def __init__(self, place: str, what: str) -> None:
-        super().__init__(f"{place}: {what}")
 
 
 class Usage(LabError):

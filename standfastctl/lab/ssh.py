@@ -1,5 +1,6 @@
 """Keys, known_hosts and ssh_config of a lab: strict, and the same for every tool that connects."""
 
+import secrets
 import shutil
 from pathlib import Path
 
@@ -10,8 +11,14 @@ from standfastctl.lab.shell import run
 
 
 def prepare(plan: Plan) -> None:
-    """Make the lab's key, each host's own key, known_hosts and ssh_config; keys are kept."""
+    """Make the lab's key and its database's password, each host's own key, known_hosts and
+    ssh_config. The secrets are kept.
+    """
     plan.folder.mkdir(parents=True, exist_ok=True)
+    password = plan.folder / "postgresql.password"
+    if not password.exists() or not password.stat().st_size:
+        password.touch(0o600)
+        password.write_text(f"{secrets.token_hex(16)}\n")
     _key(plan.folder / "id_ed25519", f"{USER}@{plan.name}")
     keys = plan.folder / "hostkeys"
     keys.mkdir(mode=0o700, exist_ok=True)

@@ -12,7 +12,7 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills.fab import FAB
+from standfastctl.drills.fab import PROGRAM
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import evidence
 from standfastctl.drills.stream import Stream
@@ -54,7 +54,11 @@ def keep(cluster: Cluster, item: pytest.Item, failure: str) -> None:
     with (folder / "status.json").open("w") as file:
         try:
             subprocess.run(
-                [FAB, "status", "--json"], cwd=connect.ROOT, stdout=file, timeout=60, check=False
+                [*PROGRAM, "status", "--json"],
+                cwd=connect.ROOT,
+                stdout=file,
+                timeout=60,
+                check=False,
             )
         except subprocess.TimeoutExpired:
             file.write("no answer within 60 s\n")

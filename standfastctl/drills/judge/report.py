@@ -44,7 +44,9 @@ COLOURS = {
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Write a report, or print its table. Returns the exit code."""
-    parser = argparse.ArgumentParser(prog="python -m drills.judge.report", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m standfastctl.drills.judge.report", description=__doc__
+    )
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("folder", type=Path, help="a run's evidence")
     parser.add_argument("--markdown", action="store_true", help="the ladder's table, to stdout")

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from standfastctl.archives.__main__ import link_superseded
 from standfastctl.archives.archive import Member, write
 from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
+from standfastctl.archives.servers import link_superseded
 from standfastctl.cluster.files.render import Artifacts
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from tests.unit.verify_base import lab
@@ -70,7 +70,7 @@ def test_an_inventory_that_names_a_superseded_archive_gets_the_new_jars(
     if built_before:
         write(old, [Member("libs/zookeeper-3.9.5.jar", 0o644, b"")])
     for _ in range(2):
-        link_superseded({"zookeeper": new})
+        link_superseded("zookeeper", new)
     cluster = replace(
         lab(),
         kafka=replace(lab().kafka, archive=tmp_path / "kafka.tar"),

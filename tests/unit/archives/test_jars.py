@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import hashlib
 import subprocess
-from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -16,60 +13,6 @@ from standfastctl.archives.errors import BuildError
 ZSTD = jars.Jar("a" * 64, "zstd-jni-1.5.6-4.jar", "com.github.luben:zstd-jni:1.5.6-4")
 NETTY = jars.Jar("b" * 64, "n-2-linux-x86_64.jar", "io.netty:n:linux-x86_64:2")
 LOCKED = {ZSTD.name: ZSTD, NETTY.name: NETTY}
-
-
-def test_jars_as_locked_pass() -> None:
-    found = {ZSTD.name: ZSTD.sha256, NETTY.name: NETTY.sha256}
-    assert jars.differences("kafka", LOCKED, found) == []
-
-
-def test_a_jar_that_differs_is_named_with_what_to_do() -> None:
-    found = {ZSTD.name: "c" * 64, NETTY.name: NETTY.sha256}
-    (problem,) = jars.differences("kafka", LOCKED, found)
-    assert str(problem) == (
-        "kafka: zstd-jni-1.5.6-4.jar: "
-        "differs from standfastctl/archives/jars.lock (locked aaaaaaaaaaaa…, found "
-        "cccccccccccc…): delete ~/.m2/repository/com/github/luben/zstd-jni/1.5.6-4 and run again; "
-        "if it differs still, somebody changed it: do not use it"
-    )
-
-
-def test_a_jar_that_is_missing_is_named() -> None:
-    (problem,) = jars.differences("kafka", LOCKED, {ZSTD.name: ZSTD.sha256})
-    assert str(problem).startswith(
-        "kafka: n-2-linux-x86_64.jar: is in standfastctl/archives/jars.lock, "
-        "but standfastctl/archives/kafka.pom.xml does not"
-    )
-
-
-def test_only_what_is_locked_is_taken_and_only_where_no_plugin_ran(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    jar = replace(ZSTD, sha256=hashlib.sha256(b"").hexdigest())
-    lock, mavens = {"kafka": {jar.name: jar}}, tmp_path / "m2" / jar.folder
-    said = iter(["", f"[ERROR] Could not find artifact standfast:{jars.BARRED}:jar:1"])
-
-    def bring(folder: Path) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
-        (folder / jar.name).touch()
-        (folder / "evil.jar").touch()
-
-    def maven(*_: object) -> SimpleNamespace:
-        bring(mavens)
-        return SimpleNamespace(stdout=next(said))
-
-    bring(tmp_path / "jars/kafka")
-    monkeypatch.setattr(jars, "REPOSITORY", tmp_path / "m2")
-    monkeypatch.setattr(jars, "_maven", maven)
-    with pytest.raises(BuildError, match="could not fetch"):
-        jars.fetch("kafka", lock, tmp_path)
-    (mavens / jar.name).unlink()
-    assert [path.name for path in jars.fetch("kafka", lock, tmp_path).iterdir()] == [jar.name]
-    # Maven has no third answer: what its folder has is taken without it, and checked all the same.
-    assert (jars.fetch("kafka", lock, tmp_path / "another") / jar.name).exists()
-    (mavens / jar.name).write_text("changed")
-    with pytest.raises(BuildError, match="differs from"):
-        jars.fetch("kafka", lock, tmp_path / "a third")
 
 
 def test_a_lock_is_read_as_it_was_written(tmp_path: Path) -> None:
@@ -86,7 +29,7 @@ def test_a_lock_of_another_shape_is_refused_with_its_line(tmp_path: Path, line: 
 
 
 def test_a_missing_lock_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(BuildError, match=r"is missing: take it from git"):
+    with pytest.raises(BuildError, match=r"is missing: install again"):
         jars.read_lock(tmp_path / "jars.lock")
 
 

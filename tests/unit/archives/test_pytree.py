@@ -40,7 +40,7 @@ def test_a_missing_requirements_file_is_refused(tmp_path: Path) -> None:
         ),
         (
             "pip._vendor.pyproject_hooks…: Cannot import\nNo module named 'flit_core'\n",
-            "this Python has no module 'flit_core': run `make setup`, and this with its Python",
+            "this Python has no module 'flit_core': install standfastctl again",
         ),
         ("OSError: [Errno 28] No space left on device", "the disk is full: make room and run"),
         (

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import io
 import os
+import re
+import shlex
 import subprocess
 import sys
 from dataclasses import replace
@@ -13,6 +15,7 @@ import pytest
 from rich.console import Console
 
 from standfastctl.cluster.inventory.load import load
+from standfastctl.drills import demo_setup
 from standfastctl.drills.closing import closing_table, ladder_table, try_next
 from standfastctl.drills.deploys import STAGE
 from standfastctl.drills.history import Pause
@@ -67,12 +70,32 @@ def test_the_table_does_not_hide_what_is_missing() -> None:
     assert (found["missing"], found["verification"]) == ("345", "failed")
 
 
-def test_what_to_try_next_can_be_typed_as_it_stands() -> None:
-    text = shown(try_next(load(ROOT / "inventory" / "lab.yml"), "file:///lab.html"), 200)
+@pytest.mark.parametrize("on_path", [True, False])
+def test_what_to_try_next_can_be_typed_as_it_stands(tmp_path, monkeypatch, on_path) -> None:
+    own = Path(sys.executable).with_name("standfastctl")
+    if on_path:  # as pipx does it
+        (tmp_path / own.name).symlink_to(own)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("SUDO_USER", raising=False)
+    monkeypatch.chdir(tmp_path)
+    text = shown(try_next(load(ROOT / "inventory" / "lab.yml"), "file:///lab.html"), 400)
     assert text.endswith("file:///lab.html\n")
-    assert "  standfastctl verify\n" in text
-    assert ".venv/bin/python -m lab ssh kafka1 \"bash -lc '" in text
     assert "--bootstrap-server \\$KAFKA " in text
+    go, ssh, page, verify = (shlex.split(line) for line in re.findall(r"(?m)^  \S.*", text))
+    assert (go[0], Path(go[1]).resolve()) == ("cd", ROOT)
+    assert (ROOT / ssh[0]).samefile(sys.executable)
+    assert ssh[1:5] == ["-m", "standfastctl.lab", "ssh", "kafka1"]
+    assert (page[1:], verify[1:]) == (["page", "--serve"], ["verify"])
+    assert verify[0] == own.name if on_path else (ROOT / verify[0]).samefile(own)
+
+
+def test_the_demo_has_a_project_of_its_own_and_keeps_what_was_changed_there(tmp_path) -> None:
+    root = demo_setup.folder(tmp_path)
+    assert list(tmp_path.iterdir()) == [root]
+    inventory = root / "inventory/lab.yml"
+    inventory.write_text(inventory.read_text().replace("name: lab", "name: mine"))
+    assert demo_setup.folder(tmp_path) == demo_setup.folder(root) == root
+    assert load(inventory, root).name == "mine"
 
 
 def test_a_line_that_is_too_long_goes_on_under_its_own_beginning() -> None:
