@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import shutil
 import stat
 import subprocess
@@ -122,17 +123,23 @@ def test_what_is_no_backup_is_said_with_its_place() -> None:
             archive.unpack(content, "it.tar")
 
 
-def test_a_backup_of_an_earlier_release_opens():
-    parts = {
-        "backup.json": b'{"name": "test", "at": 1.0, "by": "ops"}',
-        "zookeeper.json": b'{"/cluster/id": {"version": "1", "id": "xyz"}}',
-        "sets.json": b'{"kafka1": {"kafka/current": "abc"}}',
-        "inventory/inventory/test.yml": b"name: test",
-    }
-    found = archive.unpack(archive.tar_of(parts, 1.0), "it")
-    assert found.tree["/cluster/id"]["id"] == "xyz"
-    assert found.sets == {"kafka1": {"kafka/current": "abc"}}
-    assert found.files == {"inventory/test.yml": b"name: test"}
+def test_a_backup_has_a_format_and_a_newer_one_is_refused_with_the_remedy():
+    packed = archive.pack(archive.Backup({"at": 1.0}, {}, {}, {}))
+    with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
+        assert json.load(tar.extractfile("backup.json")) == {"format": 1, "at": 1.0}
+    with pytest.raises(OSError, match=r"it: has format 2, .* update standfastctl"):
+        archive.unpack(archive.tar_of({"backup.json": b'{"format": 2}'}, 1.0), "it")
+
+
+def test_an_inventory_outside_the_project_is_backed_up(cluster, tmp_path, monkeypatch):
+    project = tmp_path / "project"
+    (project / "scripts").mkdir(parents=True)
+    (project / "scripts/mine.py").write_text("mine")
+    monkeypatch.setattr(backup, "PROJECT", project)
+    assert backup.main(str(project / "it"), "") == 0
+    files = archive.unpack((project / "it").read_bytes(), "it").files
+    assert files[str(cluster.path).lstrip("/")] == cluster.path.read_bytes()
+    assert files["scripts/mine.py"] == b"mine"
 
 
 # --- encrypted ---

@@ -1,0 +1,248 @@
+"""The two promises of docs/compatibility.md, against each release that record.py has recorded."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import runpy
+import sqlite3
+import subprocess
+import sys
+import tarfile
+from contextlib import closing
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+
+from standfast import textfile, union
+from standfast.__main__ import main
+from standfast.alert import alert
+from standfast.audit.tally import tally
+from standfast.collect import config
+from standfast.feed import sender
+from standfast.guardian import guardian
+from standfast.ledger import acknowledgements, pauses, read_ledger
+from standfast.servers import local
+from standfast.sinks.sqlite import SqliteSink
+from standfast.supervision import Stop
+from standfast.topics import plan
+from standfastctl import commands, old_names
+from standfastctl.cli import arguments
+from standfastctl.cluster.files.render import Artifact, FileSet, file_sets
+from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.plan import consent
+from standfastctl.cluster.plan.deployed import deployed
+from standfastctl.cluster.plan.refused import refusals
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from standfastctl.paths import HOME
+from standfastctl.tasks.backup import archive
+from standfastctl.verify import __main__ as verify
+from tests.unit.inventory_base import loaded
+from tests.unit.kafka_base import Kafka, until
+from tests.unit.releases import record, surface
+from tests.unit.ssh_base import Machine, acting_on, make_key
+from tests.unit.verify_base import ARTIFACTS, machine, set_seen
+
+HERE = Path(__file__).parent
+RELEASES = sorted(path.stem for path in HERE.glob("*.txt"))
+every = pytest.mark.parametrize("release", RELEASES, indirect=True)
+# The first release had no backups, no authority and no checks of a user's own.
+later = pytest.mark.parametrize("release", sorted({*RELEASES} - {"11328ce"}), indirect=True)
+
+
+@pytest.fixture
+def release(request, tmp_path, monkeypatch):
+    """A release's files, unpacked; those that its code wrote are in the working directory."""
+    root = tmp_path / request.param
+    with tarfile.open(HERE / f"{request.param}.tar.gz") as tar:
+        tar.extraction_filter = getattr(tarfile, "data_filter", None)
+        tar.extractall(root)
+    monkeypatch.chdir(root / "kept")
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: None)  # the mock has no topic settings
+    return root
+
+
+def stored(name):
+    return json.loads(Path(name).read_text())
+
+
+def keys(value, path=""):
+    """The path of every key in a JSON value."""
+    if isinstance(value, list):
+        return {key for one in value for key in keys(one, path)}
+    items = value.items() if isinstance(value, dict) else ()
+    found = ({f"{path}/{k}", *keys(v, f"{path}/{k}")} for k, v in items if not k.isdigit())
+    return set().union(*found)
+
+
+@cache
+def todays():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sys, "meta_path", list(sys.meta_path))
+        old_names.install()
+        return set(surface.surface(HOME))
+
+
+# --- programs keep working ---
+
+
+@pytest.mark.parametrize("commit", RELEASES)
+def test_its_commands_options_and_names_exist(commit):
+    lines = (HERE / f"{commit}.txt").read_text().splitlines()
+    assert [line for line in lines if line not in todays()] == []
+    own = {
+        line
+        for name in commands.COMMANDS
+        for line in surface.task(f"fab {name}", arguments.context(name))
+    }
+    assert [line for line in lines if line.startswith("fab ") and line not in own] == []
+
+
+@every
+def test_the_producer_of_its_readme_sends(release):
+    kafka, program = Kafka(trades=1), Path("producer.py")
+    program.write_text(re.sub(r"[\d.]+:9092", kafka.bootstrap, program.read_text()))
+    feed = runpy.run_path(str(program))["feed"]
+    assert [message.key() for message in kafka.log("trades")] == [b"ACME"]
+    assert (feed.acknowledged, feed.refused, feed.missing().first()) == (1, 0, None)
+    feed.check(20)
+
+
+@every
+def test_its_example_consumer_runs(release):
+    kafka, said = Kafka(trades=1), Path("said")
+    kafka.send("trades", b'{"trade_id": "huge", "price": "5000.50", "quantity": 100}')
+    given = {
+        "BOOTSTRAP": kafka.bootstrap, "TOPICS": "trades", "NAME": "large", "INSTANCE": "kafka1",
+        "STATE": str(release), "IDENTITY": "",
+        "CONSUMER": str(HOME / "consumers/standfast/settings/consumer.properties"),
+    }  # fmt: skip
+    environment = {f"STANDFAST_{name}": value for name, value in given.items()}
+    environment |= {"PYTHONPATH": str(HOME / "consumers")}
+    command = [sys.executable, release / "inventory/scripts/large_trades.py"]
+    with (
+        said.open("wb") as output,
+        subprocess.Popen(command, env=os.environ | environment, stderr=output) as script,
+    ):
+        try:
+            until(lambda: script.poll() is not None or "huge" in said.read_text(), "a large trade")
+        finally:
+            script.kill()
+    assert "trade huge is worth 500050.00" in said.read_text()
+
+
+@later
+def test_its_example_check_passes_under_verify(release, capfd, monkeypatch):
+    monkeypatch.setattr(sys, "meta_path", list(sys.meta_path))
+    folder, user = release / "inventory", release / "id"
+    make_key(user)
+    with Machine(release / "host", user) as host:
+        host.program("getent", "#!/bin/sh\necho standfast:x:9:9::/:/usr/sbin/nologin\n")
+        (folder / "config").write_text(
+            f"Host *\n  HostName 127.0.0.1\n  Port {host.port}\n  IdentityFile {user}\n"
+        )
+        (folder / "known").write_text(f"[127.0.0.1]:{host.port} {host.public}\n")
+        with acting_on(loaded(folder, "ssh: {config: config, known_hosts: known}")):
+            code = verify.main(["--json", "-k", "test_example"])
+    results = json.loads(capfd.readouterr().out)
+    assert (code, [one["outcome"] for one in results]) == (0, ["passed"] * 3), results
+
+
+# --- stored files keep opening ---
+
+
+@every
+def test_its_inventories_load(release):
+    paths = sorted(release.glob("inventory/*.yml"))
+    assert len(paths) >= 3
+    for path in paths:
+        assert load(path, release).warnings.keys() <= {"security"}
+
+
+@every
+def test_its_ledger_is_resumed_with_exactly_the_rest(release, capsys, monkeypatch):
+    monkeypatch.setattr(Stop, "install", lambda stop: stop)
+    kafka, ledger = Kafka(trades=1), Path("rows.ledger")
+    line = f"feed --bootstrap {kafka.bootstrap} --topic trades --csv rows.csv --key symbol"
+    for more in ('D,"again\ntwo"\nE,fifth\n', "F,sixth\n"):
+        Path("rows.csv").write_text(Path("rows.csv").read_text() + more)
+        assert main([*line.split(), "--ledger", str(ledger), "--resume", "--summary"]) == 0
+        assert keys(stored("summary.json")) <= keys(json.loads(capsys.readouterr().out))
+    assert [message.key() for message in kafka.log("trades")] == [b"D", b"E", b"F"]
+    assert len(read_ledger(ledger).acknowledged) == 6
+    assert pauses(acknowledgements(ledger)).slowest > 0
+
+
+@every
+def test_its_sink_opens_whole(release):
+    with closing(sqlite3.connect("sink.db")) as database:
+        database.executescript(Path("sink.sql").read_text())
+        query = "SELECT feed, sequence, key, value, headers, sha256, stored_at FROM events ORDER BY sequence"
+        before = database.execute(query).fetchall()
+    with closing(SqliteSink(Path("sink.db"), "collector", "kafka1")) as sink:
+        sink.open()
+        assert list(sink.rows(query, ())) == before
+        found = tally(sink)
+    assert keys(stored("tally.json")) <= keys(found)
+    ledger = read_ledger(Path("rows.ledger"))
+    for one in (stored("tally.json"), found):
+        total = union.union([one])
+        assert (total.records, total.topics) == (3, {"id": "trades"})
+        assert total.feeds[ledger.feed].sequences == ledger.acknowledged
+        assert (union.judge(total, ledger).stored, union.judge(total, ledger).good) == (3, True)
+
+
+@every
+def test_the_hosts_programs_read_its_files(release):
+    read = {
+        "alert.toml": lambda path: textfile.read(path, alert.Config),
+        "guardian.toml": lambda path: textfile.read(path, guardian.Config),
+        "collector.toml": config.load,
+        "probe.toml": local.read,
+        "topics.toml": plan.read,
+    }
+    opened = set()
+    for one in stored("kafka1.json"):
+        for name, text in one["files"].items():
+            Path(name).write_text(text)
+        opened |= {name for name in read.keys() & one["files"] if read[name](Path(name))}
+    assert opened == read.keys()
+
+
+@every
+def test_a_host_that_it_deployed_takes_a_deploy_of_the_same_inventory(release):
+    cluster = load(release / "inventory/lab.yml", release)
+    there = {one["service"]: set_seen(FileSet(**one)) for one in stored("kafka1.json")}
+    seen = {"kafka1": replace(machine(), sets=there)}
+    kafka = Artifact("/opt/standfast/kafka/3.9.2-new", version="3.9.2")
+    sets = {"kafka1": file_sets(cluster, cluster.hosts["kafka1"], replace(ARTIFACTS, kafka=kafka))}
+    assert deployed(seen).broker_ids == {1, 2, 3}
+    assert refusals(cluster, sets, seen) == consent.needed(cluster, sets, seen, None) == []
+
+
+@later
+def test_its_backup_opens_whole(release):
+    backup = archive.unpack(Path("backup.tar.gz").read_bytes(), "backup.tar.gz")
+    assert (backup.tree, backup.sets) == (record.TREE, {"kafka1": {"kafka/current": "abc"}})
+    assert backup.about == {"name": "lab", "at": 1.0, "by": "ops"}
+    assert "inventory/lab.yml" in backup.files
+    assert backup.files == {name: (release / name).read_bytes() for name in backup.files}
+
+
+@later
+def test_its_authority_folder_signs(release):
+    cluster = load(release / "inventory/lab.yml", release)
+    folder = cluster.security.authority
+    issuer = x509.load_pem_x509_certificate((folder / "cluster.crt").read_bytes())
+    made = authority.load(cluster).files(identities.operator(cluster))[identities.OWN]
+    x509.load_pem_x509_certificate(made.encode()).verify_directly_issued_by(issuer)
+    authority.claim(cluster)
+    assert json.loads((folder / "cluster.json").read_text())["format"] == 1
+    (folder / "cluster.json").write_text('{"format": 2}')
+    with pytest.raises(OSError, match=r"has format 2, .* update standfastctl"):
+        authority.load(cluster)
