@@ -205,7 +205,8 @@ def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
         do = "standfastctl deploy"
         if inner:
             set_to = f"--add-config min.insync.replicas=2 --topic {inner[0]}"
-            tool = f'kafka-configs.sh --bootstrap-server "$KAFKA" --alter {set_to}'
+            who = '${KAFKA_CLIENT:+--command-config "$KAFKA_CLIENT"}'
+            tool = f'kafka-configs.sh --bootstrap-server "$KAFKA" {who} --alter {set_to}'
             do = f"on a host: {tool}; then standfastctl deploy"
         if writes.alone:
             do = f"wait for a second broker; {do}"
