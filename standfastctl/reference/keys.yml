@@ -15,7 +15,7 @@ Inventory:
   sinks: The databases that collectors write to, by name.
   consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script.
   feed: The producer of `standfast feed`, which collectors also use for dead letters.
-  security: Turns on mutual TLS and ACLs. Outside a lab, leaving it out needs an entry under `accept_risk`.
+  security: Turns on mutual TLS and ACLs. Outside a lab, a new cluster without it needs an entry under `accept_risk`.
   applications: Your clients on other machines, by name. Needs `security`.
   firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
   alert: Where the machines send alarms. Without it they reach only the journal and `standfastctl status`.

@@ -92,10 +92,10 @@ missing `security`.
 
 ## Settings that security controls
 
-With `security`, a setting that changes authentication or trust is refused, whatever `accept_risk`
-says. That covers those marked "decided by security" below, and the following, with or without a
-listener prefix (`listener.name.ssl.`). You may restate the default of one of these, or Standfast's
-value under a prefix.
+With `security`, no deploy introduces a setting that changes authentication or trust, whatever
+`accept_risk` says. That covers those marked "decided by security" below, and the following, with or
+without a listener prefix (`listener.name.ssl.`). You may restate the default of one of these, or
+Standfast's value under a prefix.
 
 - Brokers: `ssl.principal.mapping.rules`, `principal.builder.class`,
   `ssl.endpoint.identification.algorithm` (also with `zookeeper.`), `ssl.engine.factory.class`,
