@@ -27,10 +27,6 @@ from standfastctl.lab.machine import Lab, LabError, enter
 FOLDER = connect.ROOT / "build" / "bench"
 LIMIT = 1800  # seconds for one command
 AS_IN_PRODUCTION = sh("rm /etc/systemd/system.conf.d/lab.conf", "systemctl daemon-reexec")
-# For a commit from before the package. This .venv redirects its module names to our own code.
-OWN_MODULES = """import sys
-sys.meta_path[:] = [one for one in sys.meta_path if one.__module__ != "standfastctl.old_names"]
-"""
 
 
 class Site:
@@ -146,9 +142,6 @@ class Site:
         (self.checkout / "build/cache").symlink_to(connect.ROOT / "build/cache")
         tar = subprocess.check_output(["git", "archive", revision], cwd=connect.ROOT)
         subprocess.run(["tar", "-xC", self.checkout], input=tar, check=True)
-        builder = "standfastctl.archives"
-        if not (self.checkout / "standfastctl").is_dir():
-            builder = "dist"
-            (self.checkout / "sitecustomize.py").write_text(OWN_MODULES)
+        builder = "standfastctl.archives" if (self.checkout / "standfastctl").is_dir() else "dist"
         with outside():
             self.run("python", "-m", builder)
