@@ -1,5 +1,5 @@
 """Under a load Kafka and ZooKeeper are upgraded, taken back, and upgraded for good; and Standfast
-itself, from what it was.
+itself, from each release.
 
 On a lab that is made anew for each: what is older does not come back to what a newer one wrote. It
 is the last file of all, after the roll's.
@@ -14,29 +14,28 @@ import shutil
 import subprocess
 import sys
 import tarfile
-from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 import pytest
-import yaml
 
+from standfast import clients
 from standfastctl import connect
 from standfastctl.archives.__main__ import java_archives
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.settings.protocol import PROTOCOL
-from standfastctl.drills.deploys import COMMAND, deploy
+from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.outside import outside
+from standfastctl.paths import HOME, PROJECT
 from tests.drills.conftest import anew
 from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
-from tests.lab.conftest import Figure, everywhere, inventory_with
+from tests.lab.conftest import Figure, everywhere, inventory_with, processes
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
 SERVERS = ("kafka", "zookeeper")
-# Standfast as it first did all of the ladder, and can still be built: there is no release yet.
-PREVIOUS = "67b1f1744f47fd1431c3fa04ddae368105cdaecc"
+RELEASES = ("11328ce", "64134f1")
 pytestmark = pytest.mark.drill
 
 
@@ -47,31 +46,55 @@ def bare(cluster: Cluster) -> None:
         anew(cluster, cluster.path)
 
 
-@pytest.fixture
-def previous(cluster: Cluster, tmp_path: Path) -> tuple[Path, Path]:
-    """The previous Standfast, and an inventory of its own time with the lab's machines."""
-    root = connect.ROOT / "build" / f"standfast-{PREVIOUS[:12]}"
+def checkout(commit: str, tmp_path: Path) -> Path:
+    """A release's checkout, which shares the lab's keys, password and authority with this one."""
+    root = PROJECT / "build" / f"standfast-{commit}"
     if not root.exists():
-        command = ["git", "archive", PREVIOUS]
-        taken = subprocess.run(command, cwd=connect.ROOT, capture_output=True, check=False)
+        taken = subprocess.run(
+            ["git", "archive", commit], cwd=HOME, capture_output=True, check=False
+        )
         if taken.returncode:
-            pytest.fail(f"git has no {PREVIOUS}: git fetch --unshallow ({taken.stderr.decode()})")
+            pytest.fail(f"git has no {commit}: git fetch --unshallow ({taken.stderr.decode()})")
         with tarfile.open(fileobj=io.BytesIO(taken.stdout)) as tar:
             tar.extractall(tmp_path / "whole")
+        (tmp_path / "whole/build").mkdir()
+        (tmp_path / "whole/build/lab").symlink_to(PROJECT / "build/lab")
         shutil.move(tmp_path / "whole", root)
-    then, now = (
-        yaml.safe_load(path.read_text()) for path in (root / "inventory/lab.yml", cluster.path)
+    return root
+
+
+def in_release(root: Path, *command: str) -> None:
+    """Run a command with the release's own code and its own lab inventory."""
+    own = {"INVENTORY": "inventory/lab.yml", "PYTHONPATH": f"{root}:{root / 'consumers'}"}
+    done = subprocess.run(
+        command,
+        cwd=root,
+        env=os.environ | own,
+        capture_output=True,
+        text=True,
+        timeout=1200,
+        check=False,
     )
-    then |= {key: now[key] for key in ("name", "lab", "hosts", "witnesses", "databases", "sinks")}
-    for place, key in [(now["ssh"], "config"), (now["ssh"], "known_hosts"), *_passwords(then)]:
-        place[key] = str(connect.ROOT / place[key])
-    inventory = tmp_path / "previous.yml"
-    inventory.write_text(yaml.safe_dump({**then, "ssh": now["ssh"]}, sort_keys=False))
-    return root, inventory
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
-def _passwords(tree: dict[str, Any]) -> list[tuple[dict[str, Any], str]]:
-    return [(s, "password_file") for s in tree["sinks"].values() if "password_file" in s]
+@pytest.fixture(params=RELEASES)
+def released(request, cluster, tmp_path, monkeypatch):
+    """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory."""
+    root = checkout(request.param, tmp_path)
+    inventory = Path(shutil.copy(root / "inventory/lab.yml", tmp_path))
+    with outside():  # it downloads its jars and wheels
+        in_release(root, sys.executable, "-m", "dist")
+    plain = not load(inventory).security
+    if plain:
+        monkeypatch.setenv(clients.IDENTITY, "")
+    anew(cluster, inventory)
+    in_release(
+        root, str(Path(sys.executable).parent / "pyinfra"), "inventory/hosts.py", "deploy.py", "-y"
+    )
+    yield root, inventory
+    if plain:
+        anew(cluster, cluster.path)
 
 
 def versions(cluster: Cluster) -> set[str]:
@@ -122,32 +145,32 @@ def test_an_upgrade_there_and_back_loses_no_record(
         assert "an older Kafka may not be able to read" in back.text
 
 
-def test_a_cluster_of_the_previous_standfast_becomes_one_of_todays(
-    cluster: Cluster, plain: Path, previous: tuple[Path, Path], figure: Figure
-) -> None:
-    """Its own deploy, then today's and a roll: no record is lost, and nothing is left to do."""
-    root, inventory = previous
-    own = {"INVENTORY": str(inventory), "PYTHONPATH": f"{root}:{root / 'consumers'}"}
+def test_a_cluster_of_a_release_is_updated_under_its_own_feed(released, figure):
+    """Deploy, roll and verify with its inventory: no record is lost, and nothing is left to do."""
+    root, inventory = released
+    cluster = load(inventory)
 
-    def ends_well(command: Sequence[str]) -> None:
-        was = subprocess.run(
-            command,
-            cwd=root,
-            env={**os.environ, **own},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        assert was.returncode == 0, was.stdout + was.stderr
+    def servers():
+        found = processes(cluster).items()
+        return {
+            (h, s): of[f"{s}.service"].pid
+            for h, of in found
+            for s in SERVERS
+            if f"{s}.service" in of
+        }
 
-    with outside():  # it fetches what it is made of
-        ends_well((sys.executable, "-m", "standfastctl.archives"))
-    ends_well(COMMAND)
-    with flowing(load(plain), "update", MUCH) as stream:
-        staged(plain)
+    with ExitStack() as stack:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("PYTHONPATH", str(root / "consumers"))
+            stream = stack.enter_context(flowing(cluster, "update", MUCH))
+        before = servers()
+        staged(inventory)
+        assert servers() == before, "the deploy restarted a server"
         with stream.fault("update"):
-            done = went_well(roll(plain, seconds=1800))
-        figure("update: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-        figure("update: the whole", done.seconds)
-    assert deploy(plain).changes == 0
-    assert "nothing to roll" in went_well(roll(plain)).text
+            done = went_well(roll(inventory, seconds=1800))
+        figure(f"{root.name}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
+        figure(f"{root.name}: the whole roll", done.seconds)
+    assert versions(cluster) == {"kafka/3.9.2", "zookeeper/3.9.7"}
+    went_well(fab(inventory, "verify"))
+    assert deploy(inventory).changes == 0
+    assert "nothing to roll" in went_well(roll(inventory)).text
