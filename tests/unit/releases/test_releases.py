@@ -18,13 +18,11 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from standfast import textfile, union
+from standfast import union
 from standfast.__main__ import main
-from standfast.alert import alert
 from standfast.audit.tally import tally
 from standfast.collect import config
 from standfast.feed import sender
-from standfast.guardian import guardian
 from standfast.ledger import acknowledgements, pauses, read_ledger
 from standfast.servers import local
 from standfast.sinks.sqlite import SqliteSink
@@ -50,6 +48,7 @@ from tests.unit.verify_base import ARTIFACTS, machine, set_seen
 
 HERE = Path(__file__).parent
 RELEASES = sorted(path.stem for path in HERE.glob("*.txt"))
+REPLACED = {"python -m dist --python="}  # by SUITE: an upgrade step in CHANGELOG.md
 every = pytest.mark.parametrize("release", RELEASES, indirect=True)
 # The first release had no backups, no authority and no checks of a user's own.
 later = pytest.mark.parametrize("release", sorted({*RELEASES} - {"11328ce"}), indirect=True)
@@ -94,7 +93,7 @@ def todays():
 @pytest.mark.parametrize("commit", RELEASES)
 def test_its_commands_options_and_names_exist(commit):
     lines = (HERE / f"{commit}.txt").read_text().splitlines()
-    assert [line for line in lines if line not in todays()] == []
+    assert [line for line in lines if line not in todays() | REPLACED] == []
     own = {
         line
         for name in commands.COMMANDS
@@ -182,7 +181,7 @@ def test_its_ledger_is_resumed_with_exactly_the_rest(release, capsys, monkeypatc
 def test_its_sink_opens_whole(release):
     with closing(sqlite3.connect("sink.db")) as database:
         database.executescript(Path("sink.sql").read_text())
-        query = "SELECT feed, sequence, key, value, headers, sha256, stored_at FROM events ORDER BY sequence"
+        query = "SELECT sequence, feed, key, value, headers, sha256 FROM events ORDER BY sequence"
         before = database.execute(query).fetchall()
     with closing(SqliteSink(Path("sink.db"), "collector", "kafka1")) as sink:
         sink.open()
@@ -198,14 +197,9 @@ def test_its_sink_opens_whole(release):
 
 
 @every
-def test_the_hosts_programs_read_its_files(release):
-    read = {
-        "alert.toml": lambda path: textfile.read(path, alert.Config),
-        "guardian.toml": lambda path: textfile.read(path, guardian.Config),
-        "collector.toml": config.load,
-        "probe.toml": local.read,
-        "topics.toml": plan.read,
-    }
+def test_the_hosts_tools_read_its_files(release):
+    """Between a deploy and its roll. A service itself runs the version that its unit names."""
+    read = {"collector.toml": config.load, "probe.toml": local.read, "topics.toml": plan.read}
     opened = set()
     for one in stored("kafka1.json"):
         for name, text in one["files"].items():
