@@ -16,7 +16,7 @@ from standfastctl.cluster.sizes import parse_heap
 LAB_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")  # set aside for tests (RFC 2544)
 HOST_NAME = re.compile(r"(?=.*[a-z])(?!-)[a-z0-9-]{1,63}(?<!-)(\.(?!-)[a-z0-9-]{1,63}(?<!-))*")
 LAB_HOST_NAME = re.compile(r"(?!lab$)[a-z][a-z0-9-]{0,14}")
-BUILT = "build/dist"  # where `make dist` puts the archives that it builds from pinned jars
+BUILT = "build/dist"  # where Standfast puts the archives that it builds from pinned jars
 LEAST_HEAP = {"kafka": 256, "zookeeper": 64}  # MiB; with less a server does not start, or soon dies
 MOST_HEAP = 64  # GiB; beyond that the page cache uses memory better, and GC pauses grow
 K = TypeVar("K")
@@ -181,7 +181,7 @@ def _servers(d: Draft) -> None:
         if not server.checksum and d.root / BUILT not in server.archive.parents:
             d.problem(
                 f"{name}.checksum",
-                f"is missing, and `make dist` did not build {server.archive.name}:"
+                f"is missing, and Standfast does not build {server.archive.name}:"
                 " its SHA-512 stands beside the download",
             )
         if parse_heap(server.heap) < LEAST_HEAP[name] * 2**20:

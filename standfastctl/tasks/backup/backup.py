@@ -20,6 +20,7 @@ from standfastctl.cluster.recovery.tree import CLUSTER, TOPICS
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import listed
+from standfastctl.errors import RefusedError, ending
 from standfastctl.paths import PROJECT
 from standfastctl.tasks.backup import archive, tree
 from standfastctl.tasks.backup.archive import MODE, Backup
@@ -38,25 +39,23 @@ def main(to: str, recipient: str) -> int:
     file = Path(to or _name(cluster, recipient))
     if file.exists() or file.is_symlink():
         connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
-    try:
-        backup, silent = taken(cluster)
-        keys = authority_files(cluster) if recipient else {}
-        # An archive has no absolute names, which files outside the checkout have.
-        files = {path.lstrip("/"): of for path, of in {**backup.files, **keys}.items()}
-        backup = replace(backup, files=files)
-        content = archive.pack(backup)
-        if archive.unpack(content, str(file)) != backup:
-            raise OSError("what was packed is not what was read")
-        content = encrypted(content, recipient) if recipient else content
-        write(file, content)
-    except FileExistsError:
-        connect.die(f"backup: {file} came into being meanwhile, and stays as it is", code=1)
-    except ensemble.NoQuorum as error:
-        connect.die(f"backup: {error}\nnext: {error.next}")
-    except OSError as error:
-        connect.die(f"backup: nothing was written: {error}")
-    except KeyboardInterrupt:
-        connect.die("backup: interrupted; nothing was written", code=130)
+    with ending("backup"):
+        try:
+            backup, silent = taken(cluster)
+            keys = authority_files(cluster) if recipient else {}
+            # An archive has no absolute names, which files outside the project have.
+            files = {path.lstrip("/"): of for path, of in {**backup.files, **keys}.items()}
+            backup = replace(backup, files=files)
+            content = archive.pack(backup)
+            if archive.unpack(content, str(file)) != backup:
+                raise OSError("what was packed is not what was read")
+            content = encrypted(content, recipient) if recipient else content
+            write(file, content)
+        except FileExistsError:
+            raise RefusedError(f"{file} came into being meanwhile, and stays as it is") from None
+        except (OSError, KeyboardInterrupt) as error:
+            error.add_note("nothing was written")
+            raise
     topics = [path for path in backup.tree if path.startswith(TOPICS)]
     console.print(f"{file}  {show_size(len(content))}", markup=False)
     console.print(f"  ZooKeeper's tree: {len(backup.tree)} nodes, {len(topics)} topics")
@@ -84,9 +83,8 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
     """Return a backup, and by machine why its sets could not be read. Raises OSError."""
     nodes = tree.read(ensemble.serving(cluster))
     if CLUSTER not in nodes:
-        raise OSError(
-            "ZooKeeper knows no cluster: no broker ever started; next: standfastctl status"
-        )
+        what = "ZooKeeper knows no cluster: no broker ever started"
+        raise RefusedError(what, then="standfastctl status")
     about = {"name": cluster.name, "at": time.time(), "by": me()}
     links, silent = tasks.split(tasks.run_on(cluster, cluster.nodes, sh(LINKS)))
     sets = {
@@ -97,9 +95,7 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
 
 
 def files(cluster: Cluster) -> dict[str, bytes]:
-    """Read the inventory and the files that it names, except the archives, which `make dist`
-    builds. Raises OSError.
-    """
+    """Read the inventory and the files that it names, except the archives. Raises OSError."""
     paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
     paths += [*cluster.secrets, *(monitor.alertmanager for monitor in cluster.monitors.values())]
     paths += [getattr(sink, "authority", None) for sink in cluster.sinks.values()]

@@ -60,7 +60,7 @@ shapes:
   - over: 'kafka: {settings: {num.io.threads: null}}'
     says: 'kafka.settings.num.io.threads: must be a value, is empty'
   - over: 'kafka: {archive: kafka_2.13-3.9.2.tgz}'
-    says: 'kafka.checksum: is missing, and `make dist` did not build kafka_2.13-3.9.2.tgz: its SHA-512 stands beside the download'
+    says: 'kafka.checksum: is missing, and Standfast does not build kafka_2.13-3.9.2.tgz: its SHA-512 stands beside the download'
   - over: 'kafka: {archive: kafka_2.13-3.9.2.tgz, checksum: 5f3c}'
     says: 'kafka.checksum: must be a file''s SHA-256 or SHA-512, 64 or 128 hexadecimal digits, is 5f3c'
   - over: 'kafka: {heap: 4096}'
