@@ -203,7 +203,7 @@ def _reason(output: str) -> str:
         return "the disk is full: make room and run again"
     if "No module named" in output:
         missing = output.rsplit("No module named", 1)[1].strip().splitlines()[0]
-        return f"this Python has no module {missing}: install standfastctl again, with its dependencies"
+        return f"this Python has no module {missing}: install standfastctl again"
     if match := re.search(r"DO NOT MATCH THE HASHES.*?\n\s+(\S.*?) from ", output, re.DOTALL):
         return (
             f"{match[1]}: what was fetched differs from its locked hash; not used. Run again, once"

@@ -12,13 +12,13 @@ import signal
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from standfastctl import connect, project
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import demo_setup, deploys, fab, hosts, monitor, power
+from standfastctl.drills import demo_setup, fab, hosts, monitor, power
 from standfastctl.drills.closing import closing_table, ladder_table, missed, try_next
+from standfastctl.drills.demo_setup import FOLDER, Failed
 from standfastctl.drills.judge.ladder import SLOW
 from standfastctl.drills.outside import outside
 from standfastctl.drills.result import Result
@@ -32,14 +32,9 @@ from standfastctl.lab.machine import Lab, LabError
 from standfastctl.paths import INSTALLED, PROJECT
 from standfastctl.tasks.monitoring import page
 
-FOLDER = PROJECT / "build" / "demo"
 TOPIC = "trades"
 RATE = 150.0  # records a second: what two cores carry with three brokers that flush each record
 STEADY = 600  # records between one fault and the next, so that each is seen apart
-
-
-class Failed(Exception):
-    """A step did not succeed: one sentence, and where to read more."""
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -75,62 +70,14 @@ def _run(cluster: Cluster) -> int:
     FOLDER.mkdir(parents=True, exist_ok=True)
     screen = Screen()
     try:
-        build(screen)
+        demo_setup.build(screen)
         connect.begin("demo on")
-        deploy(screen, cluster)
+        demo_setup.deploy(screen, cluster)
     except Failed as error:
         connect.die(str(error))
     except KeyboardInterrupt:
         connect.die("interrupted; nothing was killed, and the same command resumes", code=130)
     return Demo(cluster, screen).run()
-
-
-# --- what it stands on ---
-
-
-def build(screen: Screen) -> None:
-    """Build the archives and the lab, both at once. Raises Failed."""
-
-    def one(what: str, name: str, *words: str) -> None:
-        log = FOLDER / f"{name}.log"
-        with log.open("w") as file:
-            code = subprocess.run(
-                [sys.executable, "-m", f"standfastctl.{name}", *words],
-                cwd=PROJECT,
-                stdin=subprocess.DEVNULL,
-                stdout=file,
-                stderr=subprocess.STDOUT,
-                check=False,
-            ).returncode
-        if code:
-            raise Failed(f"{what}: {_last_words(log)}")
-
-    with screen.doing("Building the archives and the hosts"), ThreadPoolExecutor() as pool:
-        archives = pool.submit(one, "the archives", "archives")
-        for future in archives, pool.submit(one, "the hosts", "lab", "up"):
-            future.result()
-
-
-def deploy(screen: Screen, cluster: Cluster) -> None:
-    """Deploy as a person would, with the output in a file; roll if stale. Raises Failed."""
-    log = FOLDER / "deploy.log"
-    with screen.doing("Deploying: standfastctl deploy") as at:
-        done = deploys.followed(cluster.path, log, at)
-        if done.code:
-            raise Failed(f"the deploy: {_last_words(log)}")
-    if " is stale: " in done.text:
-        with screen.doing("Making live what was staged: standfastctl roll"):
-            rolled = fab.roll(cluster.path)
-        if rolled.code:
-            raise Failed(f"the roll: {rolled.text.strip().splitlines()[-1]}")
-
-
-def _last_words(log: Path) -> str:
-    lines = [line for line in log.read_text().splitlines() if line.strip()][-6:]
-    return "\n  ".join([f"failed (all of it: {os.path.relpath(log)})", *lines])
-
-
-# --- the demo itself ---
 
 
 class Demo:

@@ -1,4 +1,4 @@
-"""What the demo needs first: a project folder of its own when installed, and the lab's tools."""
+"""What the demo needs first: a project folder, the lab's tools, the hosts, and a deploy."""
 
 from __future__ import annotations
 
@@ -6,15 +6,24 @@ import os
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from standfastctl import project
+from standfastctl.cluster.model import Cluster
+from standfastctl.drills import deploys, fab
+from standfastctl.drills.screen import Screen
 from standfastctl.errors import ToolError
-from standfastctl.paths import HOME
+from standfastctl.paths import HOME, PROJECT
 
+FOLDER = PROJECT / "build" / "demo"
 NAME = "standfast-demo"
 FILES = ("inventory/lab.yml", "inventory/scripts/large_trades.py")
 APT_SECONDS = 1800
+
+
+class Failed(Exception):
+    """A step did not succeed: one sentence, and where to read more."""
 
 
 def folder(here: Path) -> Path:
@@ -45,3 +54,45 @@ def install_tools() -> None:
         raise ToolError("the lab's tools are missing: see above") from None
     except subprocess.TimeoutExpired:
         raise ToolError(f"apt-get did not end within {APT_SECONDS} s: run again") from None
+
+
+def build(screen: Screen) -> None:
+    """Build the archives and the lab, both at once. Raises Failed."""
+
+    def one(what: str, name: str, *words: str) -> None:
+        log = FOLDER / f"{name}.log"
+        with log.open("w") as file:
+            code = subprocess.run(
+                [sys.executable, "-m", f"standfastctl.{name}", *words],
+                cwd=PROJECT,
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=subprocess.STDOUT,
+                check=False,
+            ).returncode
+        if code:
+            raise Failed(f"{what}: {_last_words(log)}")
+
+    with screen.doing("Building the archives and the hosts"), ThreadPoolExecutor() as pool:
+        archives = pool.submit(one, "the archives", "archives")
+        for future in archives, pool.submit(one, "the hosts", "lab", "up"):
+            future.result()
+
+
+def deploy(screen: Screen, cluster: Cluster) -> None:
+    """Deploy as a person would, with the output in a file; roll if stale. Raises Failed."""
+    log = FOLDER / "deploy.log"
+    with screen.doing("Deploying: standfastctl deploy") as at:
+        done = deploys.followed(cluster.path, log, at)
+        if done.code:
+            raise Failed(f"the deploy: {_last_words(log)}")
+    if " is stale: " in done.text:
+        with screen.doing("Making live what was staged: standfastctl roll"):
+            rolled = fab.roll(cluster.path)
+        if rolled.code:
+            raise Failed(f"the roll: {rolled.text.strip().splitlines()[-1]}")
+
+
+def _last_words(log: Path) -> str:
+    lines = [line for line in log.read_text().splitlines() if line.strip()][-6:]
+    return "\n  ".join([f"failed (all of it: {os.path.relpath(log)})", *lines])

@@ -101,7 +101,7 @@ def test_zookeepers_names_say_where_they_can_be_set(libs: Path) -> None:
 def test_a_name_that_zookeepers_classes_do_not_hold_is_refused(libs: Path) -> None:
     table = libs / "table.txt"
     table.write_text("file tickTime ms 3000\nprop forceSyncc string yes\n")
-    with pytest.raises(BuildError, match=r"dist/table.txt:2: zookeeper.forceSyncc is not in"):
+    with pytest.raises(BuildError, match=r"archives/table.txt:2: zookeeper.forceSyncc is not in"):
         names.zookeeper(libs, table)
 
 
