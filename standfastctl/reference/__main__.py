@@ -6,6 +6,7 @@ import json
 import sys
 from pathlib import Path
 
+from standfastctl.cli import usage
 from standfastctl.cluster.monitoring import __main__ as monitoring
 from standfastctl.cluster.settings import pages as settings
 from standfastctl.paths import HOME, INSTALLED
@@ -19,6 +20,7 @@ def files() -> dict[Path, str]:
     return {
         HOME / "inventory/schema.json": json.dumps(inventory, indent=1) + "\n",
         HOME / "docs/inventory.md": inventory_page.text(inventory),
+        HOME / "docs/commands.md": usage.page(),
         settings.TARGET: settings.text(),
         **monitoring.files(),
     }

@@ -1,0 +1,132 @@
+"""`standfastctl deploy` around a small deploy.py, over SSH to three machines on loopback."""
+
+import contextlib
+import os
+import pty
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from tests.servers.test_two_controllers import BASH, HOSTS
+from tests.unit import inventory_base
+from tests.unit.ssh_base import Machine, make_key
+
+START = """
+import pyinfra_cli, sys
+from standfastctl.deployer import run
+run.DEPLOY, run.tasks.rendered = sys.argv.pop(1), lambda _: None
+run.main()
+"""
+DEPLOY = """
+import os
+from pyinfra import host, logger
+from pyinfra.api import deploy, operation
+from roles import before
+from standfastctl.cluster.plan.steps import Step
+
+@operation()
+def mark():
+    if not os.path.exists(f"{host.name}/mark"):
+        yield os.environ.get(host.name, "touch $HOME/mark")
+
+before.lock_others_out()
+if host.name == "kafka1":
+    logger.warning("mind this")
+    if "STALE" in os.environ:
+        before.stale.append(Step(("kafka1",), "kafka", "kafka.service", "restart", False, True, ()))
+deploy("Marks")(lambda: mark(name="Leave a mark"))()
+"""
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Start the deploy. Keyword arguments are its environment; `answer` gives it a terminal."""
+    make_key(tmp_path / "id")
+    with contextlib.ExitStack() as stack:
+        machines = {n: stack.enter_context(Machine(tmp_path / n, tmp_path / "id")) for n in HOSTS}
+        config, known = tmp_path / "ssh_config", tmp_path / "known_hosts"
+        config.write_text(
+            f"Host kafka*\n  HostName 127.0.0.1\n  IdentityFile {tmp_path / 'id'}\n"
+            + "".join(f"Host {name}\n  Port {one.port}\n" for name, one in machines.items())
+        )
+        known.write_text("".join(f"[127.0.0.1]:{m.port} {m.public}\n" for m in machines.values()))
+        for machine in machines.values():
+            machine.program("bash", BASH)
+        ssh = f"ssh: {{config: {config}, known_hosts: {known}}}"
+        less = "{witnesses: REMOVED, consumers: {mine: REMOVED}}"
+        inventory = inventory_base.write(tmp_path, ssh, less)
+        (tmp_path / "small.py").write_text(DEPLOY)
+        own = {"INVENTORY": str(inventory), "STANDFAST_PROJECT": str(tmp_path)}
+
+        def start(*options, answer=None, **variables):
+            stdin = subprocess.DEVNULL
+            if answer is not None:
+                keyboard, stdin = pty.openpty()
+                stack.callback(os.close, keyboard)
+                stack.callback(os.close, stdin)
+                os.write(keyboard, f"{answer}\n".encode())
+            process = subprocess.Popen(
+                [sys.executable, "-c", START, tmp_path / "small.py", *options],
+                cwd=tmp_path, env=os.environ | own | variables, text=True,
+                stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            )  # fmt: skip
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        yield start
+
+
+def ended(process):
+    said = process.communicate(timeout=100)[0]
+    assert "Traceback" not in said, said
+    return process.returncode, said
+
+
+def marked(folder):
+    return [path.parent.name for path in sorted(folder.glob("*/mark"))]
+
+
+def test_nothing_is_changed_without_a_yes(start, tmp_path):
+    code, said = ended(start())
+    assert code == 2 and "--yes" in said
+    code, said = ended(start(answer=""))
+    assert code == 1 and "would change:\n  kafka1 kafka2 kafka3: Marks\n" in said
+    assert marked(tmp_path) == []
+
+
+def test_it_ends_with_what_changed_and_asks_only_if_something_would(start, tmp_path):
+    (tmp_path / "kafka2/mark").touch()
+    code, said = ended(start(answer="y", STALE="1"))
+    assert code == 0 and marked(tmp_path) == list(HOSTS)
+    assert "warning: mind this" in said and "Starting operation" not in said
+    assert said.partition("Changed:\n")[2].startswith(
+        "  kafka1 kafka3: Marks\nStaged, not live yet:\n  kafka1: kafka.service needs a restart\n"
+        "next: standfastctl roll --inventory="
+    )
+    code, said = ended(start(answer="n"))
+    assert code == 0 and "[y/N]" not in said and "Nothing to change on test" in said
+
+
+def test_a_failure_names_the_host_the_operation_and_the_error(start):
+    code, said = ended(start("--yes", kafka2="echo disk full >&2; exit 1"))
+    assert code == 1 and "[kafka2] disk full" in said and "failed on kafka2: Leave a mark" in said
+
+
+@pytest.mark.drill
+def test_ctrl_c_ends_it_with_130(start):
+    deploy = start("--yes", "--verbose", kafka1="sleep 5")
+    assert any("Starting operation: Marks" in line for line in deploy.stdout)
+    deploy.send_signal(signal.SIGINT)
+    code, said = ended(deploy)
+    assert code == 130 and "deploy: interrupted" in said
+
+
+@pytest.mark.drill
+def test_a_step_of_a_command_that_has_died_changes_nothing(start, tmp_path):
+    assert ended(start("--yes", f"--parent={os.getppid()}"))[0] == 1
+    assert marked(tmp_path) == []
+    assert ended(start("--yes", f"--parent={os.getpid()}", "--limit=kafka3"))[0] == 0
+    assert marked(tmp_path) == ["kafka3"]

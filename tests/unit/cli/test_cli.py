@@ -1,0 +1,165 @@
+"""The command line: help, completion, and which inventory and project a command gets."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from standfastctl import __version__, cli, paths, project
+from standfastctl.cli import usage
+from standfastctl.commands import COMMANDS, Group
+from standfastctl.connect import allow
+from standfastctl.tasks.plan import plan
+from standfastctl.tasks.status import status
+
+VARIABLES = ("INVENTORY", "STANDFAST_PROJECT", "WITHOUT", "ALLOW", allow.RETRY)
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, capsys):
+    """Run a command line as installed, in an empty folder. Returns the exit code and the output.
+    `plan` and `status` only print what they were given.
+    """
+
+    def given(**_):
+        print(*(os.environ.get(name, "-") for name in VARIABLES[:3]), paths.PROJECT)
+        return 0
+
+    def run(line):
+        monkeypatch.setattr(sys, "argv", ["standfastctl", *line.split()])
+        code = 0
+        try:
+            cli.main()
+        except SystemExit as end:
+            code = end.code
+        return code, "".join(capsys.readouterr())
+
+    monkeypatch.setattr(os, "environ", {k: v for k, v in os.environ.items() if k not in VARIABLES})
+    monkeypatch.setattr(paths, "INSTALLED", True)
+    monkeypatch.setattr(paths, "PROJECT", paths.PROJECT)
+    monkeypatch.setattr(plan, "main", given)
+    monkeypatch.setattr(status, "main", given)
+    monkeypatch.chdir(tmp_path)
+    return run
+
+
+def touch(folder, *names):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).touch()
+
+
+def test_the_only_inventory_is_found_from_a_subfolder(run, tmp_path, monkeypatch):
+    touch(tmp_path, "inventory/a.yml", "inventory/a.example.yml", "inventory/checks/x.py")
+    monkeypatch.chdir(tmp_path / "inventory/checks")
+    assert run("plan") == (0, f"{tmp_path}/inventory/a.yml {tmp_path} - {tmp_path}\n")
+
+
+@pytest.mark.parametrize("line", ["--inventory x/inventory/b.yml plan", "plan --inventory={}"])
+def test_the_option_wins_over_the_variable_and_names_the_project(line, run, tmp_path):
+    os.environ["INVENTORY"] = "other.yml"
+    named, folder = tmp_path / "x/inventory/b.yml", tmp_path / "x"
+    assert run(line.format(named)) == (0, f"{named} {folder} - {folder}\n")
+
+
+def test_an_inventory_elsewhere_has_its_own_folder_as_the_project(run, tmp_path):
+    os.environ["INVENTORY"] = "x/b.yml"
+    assert run("plan")[1].split()[:2] == [f"{tmp_path}/x/b.yml", f"{tmp_path}/x"]
+
+
+def test_no_inventory_and_several_are_wrong_usage(run, tmp_path):
+    code, said = run("plan")
+    assert code == 2 and "standfastctl init DIR" in said
+    touch(tmp_path, "inventory/lab.yml", "inventory/b.yaml")
+    code, said = run("plan")
+    assert code == 2 and "--inventory inventory/lab.yml" in said and "inventory/b.yaml" in said
+    touch(tmp_path, "deploy.py")  # a checkout
+    assert run("plan")[1].startswith(f"{tmp_path}/inventory/lab.yml ")
+
+
+def test_without_reaches_only_the_commands_that_have_it(run):
+    assert run("plan --inventory=a.yml --without=kafka2")[1].split()[2] == "kafka2"
+    assert run("status")[1].split()[2] == "-"
+
+
+def test_a_hint_names_the_inventory_only_if_it_is_not_the_default(run, tmp_path):
+    touch(tmp_path, "inventory/a.yml")
+    run("plan --without=kafka2")
+    assert allow.command(["peer:x"]) == "standfastctl deploy --without=kafka2 --allow=peer:x"
+    touch(tmp_path, "inventory/b.yml")
+    assert project.command("roll").startswith("standfastctl roll --inventory=inventory/a.yml ")
+    assert allow.command(["peer:x"], "standfastctl add k").startswith("INVENTORY=inventory/a.yml ")
+
+
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("plan --inventory", "--inventory needs a value"),
+        ("--inventory --json plan", "--inventory needs a value"),
+        ("--inventory=a plan --inventory=b", "--inventory is given twice"),
+        ("-i key plan", "-i: no such command or option"),
+        ("-H kafka1 roll", "-H chooses nothing here"),
+        ("roll -- --only=kafka1", "--: no such command or option"),
+        ("help staus", "did you mean status?"),
+        ("verify -k", "-k needs a value"),
+        ("completion csh", "choose bash, zsh or fish"),
+    ],
+)
+def test_wrong_usage_gets_one_line(line, says, run):
+    code, said = run(line)
+    assert (code, said.count("\n")) == (2, 1) and says in said
+
+
+def test_the_overview_has_one_line_for_each_command_under_its_group(run):
+    code, said = run("")
+    assert code == 0 and run("--help") == run("help") == run("-h") == (0, said)
+    for group in Group:
+        lines = said.partition(f"\n{group}:\n")[2].partition("\n\n")[0].splitlines()
+        assert [line.split()[0] for line in lines] == [
+            name for name, command in COMMANDS.items() if command.group is group
+        ]
+    assert run("--version") == (0, f"standfastctl {__version__}\n")
+
+
+@pytest.mark.parametrize("line", ["help reboot", "reboot --help", "reboot -h", "reboot all --help"])
+def test_help_is_never_taken_for_a_host(line, run):
+    code, said = run(line)
+    assert code == 0 and said.startswith("Usage: standfastctl reboot HOST [OPTIONS]")
+    assert "-w, --wait SECONDS" in said and "Exit codes:" in said
+
+
+def test_the_command_line_loads_nothing_that_binds_the_project_or_is_slow():
+    program = "import sys, standfastctl.cli.usage; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    binding = [
+        name
+        for name in loaded
+        if name.startswith("standfastctl.")
+        and getattr(sys.modules.get(name), "PROJECT", None) is paths.PROJECT
+    ]
+    assert binding == ["standfastctl.paths"]
+    assert not {"pydantic", "jinja2", "pyinfra", "rich", "confluent_kafka"} & set(loaded)
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [("", "roll"), ("--inventory a.yml ro", "roll"), ("refill --d", "--dead-letters")],
+)
+def test_completion_offers_commands_and_options(typed, offered):
+    assert offered in usage.candidates(typed.split())
+
+
+@pytest.mark.parametrize("typed", ["plan --inventory", "restore", "backup --to"])
+def test_completion_leaves_files_to_the_shell(typed):
+    assert usage.candidates(typed.split()) == []
+
+
+@pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
+def test_bash_completes_an_option():
+    script = """source <(standfastctl completion bash); COMP_WORDS=(standfastctl roll --on)
+    _complete_standfastctl standfastctl --on; echo "${COMPREPLY[@]}" """
+    path = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    assert subprocess.check_output(["bash", "-c", script], env=os.environ | path) == b"--only\n"

@@ -1,0 +1,103 @@
+"""`init` writes a project that loads as it is, or writes nothing."""
+
+from pathlib import Path
+
+import pytest
+
+from standfastctl import init, project
+from standfastctl.cluster.inventory.load import load
+from standfastctl.errors import RefusedError
+
+THREE = "10.0.0.11,10.0.0.12,10.0.0.13"
+SOURCE = init._source
+
+
+@pytest.fixture
+def create(tmp_path, monkeypatch):
+    config = tmp_path / "ssh config"
+    config.write_text("Host kafka2\n Port 2222\nHost 10.0.* 192.0.2.*\n User ops\n")
+    monkeypatch.setattr(init, "_source", lambda _: "10.0.9.5")
+
+    def create(hosts=THREE, witnesses="", user=""):
+        init.main(tmp_path / "new", hosts, witnesses, user, str(config))
+        return load(tmp_path / "new" / init.INVENTORY, tmp_path / "new")
+
+    return create
+
+
+def test_the_inventory_needs_no_editing(create, tmp_path, capsys):
+    cluster = create("a=10.0.0.11,10.0.0.12,c=10.0.0.13", "10.0.0.14,10.0.0.15")
+    assert list(cluster.voters) == ["a", "kafka2", "c", "witness1", "witness2"]
+    assert cluster.tls and not cluster.is_lab and cluster.ssh.user == "ops"
+    assert (cluster.firewall.controllers, cluster.firewall.ssh_ports) == (("10.0.9.5",), (22, 2222))
+    assert project.inventories(tmp_path / "new") == [cluster.path]
+    assert (tmp_path / "new" / cluster.consumers["large-trades"].files[0]).is_file()
+    schema = cluster.path.read_text().splitlines()[0].partition("$schema=")[2]
+    assert (cluster.path.parent / schema).is_file()
+    assert "/inventory/secrets/" in (tmp_path / "new/.gitignore").read_text().split()
+    assert "#" not in capsys.readouterr().out.partition("Next:")[2]
+
+
+@pytest.mark.parametrize(("hosts", "witnesses", "voters"), [(4, 0, 3), (6, 0, 5), (5, 2, 5)])
+def test_the_ensemble_is_odd_and_at_most_five(hosts, witnesses, voters, create):
+    addresses = [f"10.0.0.{n + 1}" for n in range(hosts + witnesses)]
+    assert len(create(",".join(addresses[:hosts]), ",".join(addresses[hosts:])).voters) == voters
+
+
+def test_without_hosts_it_says_what_to_edit(create, capsys):
+    assert create("", user="admin").ssh.user == "admin"
+    assert "# edit inventory/production.yml" in capsys.readouterr().out
+
+
+def test_without_a_route_it_says_what_the_firewall_lacks(create, capsys, monkeypatch):
+    monkeypatch.setattr(init, "_source", lambda _: None)
+    create()
+    assert "firewall.controllers" in capsys.readouterr().out
+
+
+def test_loopback_is_no_address_for_the_firewall():
+    assert SOURCE("127.0.0.1") is None
+
+
+@pytest.mark.parametrize(
+    ("options", "says"),
+    [
+        ({"hosts": "kafka1.example.com"}, "is no IPv4 address"),
+        ({"hosts": "10.0.0.11,10.0.0.12"}, "must be at least 3"),
+        ({"hosts": f"{THREE},10.0.0.11"}, "10.0.0.11 is taken by kafka1"),
+        ({"hosts": f"{THREE},kafka1=10.0.0.14"}, "kafka1"),
+        ({"hosts": f"{THREE},-x=10.0.0.14"}, "a name has lower-case letters"),
+        ({"witnesses": "10.0.0.14"}, "two or none"),
+        ({"witnesses": "10.0.0.14,10.1.0.1"}, "choose one with --user"),
+        ({"user": "a, port: 1"}, "ssh.user"),
+    ],
+)
+def test_a_wrong_option_writes_nothing(options, says, create, tmp_path, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        create(**options)
+    assert says in capsys.readouterr().err
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize("name", [".gitignore", "inventory"])
+def test_a_file_in_the_way_is_kept_and_nothing_is_written(name, create, tmp_path):
+    mine = tmp_path / "new" / name
+    mine.parent.mkdir()
+    mine.write_text("mine")
+    with pytest.raises(RefusedError, match=f"in the way: {mine}"):
+        create()
+    assert list(mine.parent.iterdir()) == [mine] and mine.read_text() == "mine"
+
+
+def test_a_failed_write_leaves_no_file_behind(tmp_path, monkeypatch):
+    opened = Path.open
+
+    def full(path, *words, **more):
+        if path.name == "b":
+            raise OSError(28, "No space left on device")
+        return opened(path, *words, **more)
+
+    monkeypatch.setattr(Path, "open", full)
+    with pytest.raises(OSError, match="No space"):
+        init._write(tmp_path, {"a": "1", "b": "2"})
+    assert list(tmp_path.iterdir()) == []
