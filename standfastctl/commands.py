@@ -17,7 +17,7 @@ from enum import StrEnum
 from functools import wraps
 from pathlib import Path
 
-from fabric import Task
+from fabric import Task  # type: ignore[import-untyped]
 from invoke import Context
 
 from standfastctl.errors import die, ending

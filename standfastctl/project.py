@@ -17,7 +17,7 @@ def choose(named: str) -> None:
     """Select the inventory `named`, or the default, for this process and its children. Call it
     before importing a module that imports paths.PROJECT. Raises CommandError.
     """
-    inventory = Path(named).absolute() if named else default()
+    inventory = Path(os.path.abspath(named)) if named else default()  # noqa: PTH100 (links stay)
     if not os.environ.get(PROJECT):
         if inventory.parent.name == "inventory":
             paths.PROJECT = inventory.parents[1].resolve()

@@ -32,7 +32,7 @@ class Progress(BaseStateCallback):
 
     def operation_start(self, state: State, op_hash: str) -> None:  # type: ignore[override]
         stage, self.operation = _names(state, op_hash)
-        order = state.get_op_order() if self.live else []
+        order = _order(state) if self.live else []
         self.show(stage, f"[{order.index(op_hash) + 1}/{len(order)}] " if order else "")
 
     def show(self, stage: str, count: str = "") -> None:
@@ -88,6 +88,10 @@ def summary(cluster: Cluster, state: State, stale: Sequence[Step], seconds: floa
     return "\n".join(lines)
 
 
+def _order(state: State) -> list[str]:
+    return list(state.get_op_order())  # type: ignore[no-untyped-call]
+
+
 def _names(state: State, op_hash: str) -> tuple[str, str]:
     """Return an operation's stage and its own name: pyinfra calls it "stage | operation"."""
     parts = min(state.get_op_meta(op_hash).names).split(" | ")
@@ -97,7 +101,7 @@ def _names(state: State, op_hash: str) -> tuple[str, str]:
 def _by_hosts(state: State, changes: Callable[[OperationMeta], bool]) -> Iterator[str]:
     """Yield the stages that have a change, in one entry for each group of hosts."""
     hosts: dict[str, set[str]] = {}
-    for op_hash in state.get_op_order():
+    for op_hash in _order(state):
         for host, operations in state.ops.items():
             if op_hash in operations and changes(operations[op_hash].operation_meta):
                 hosts.setdefault(_names(state, op_hash)[0], set()).add(host.name)

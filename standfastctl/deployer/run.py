@@ -8,12 +8,12 @@ import logging
 import os
 import signal
 import sys
+import threading
 import time
 import warnings
 from collections.abc import Sequence
 
 import click
-import gevent
 import pyinfra
 from pyinfra.api import Config, State
 from pyinfra.api.connect import connect_all, disconnect_all
@@ -22,10 +22,8 @@ from pyinfra.api.operations import run_ops
 from pyinfra.api.output import set_echo, set_formatter
 from pyinfra.api.state import StateStage
 from pyinfra.context import ctx_config, ctx_inventory, ctx_state
-from pyinfra_cli.inventory import make_inventory
-from pyinfra_cli.log import setup_logging
-from pyinfra_cli.prints import print_results
-from pyinfra_cli.util import exec_file, load_deploy_file
+from pyinfra_cli import inventory as inventories  # type: ignore[import-untyped]
+from pyinfra_cli import log, prints, util
 
 from standfastctl import connect, project, tasks
 from standfastctl.deployer import report
@@ -46,7 +44,7 @@ def main() -> None:
     progress = report.Progress(args.verbose)
     signal.signal(signal.SIGINT, lambda *_: _interrupted(progress, silently=bool(args.parent)))
     if args.parent:
-        gevent.spawn(_end_with, args.parent)
+        threading.Thread(target=_end_with, args=(args.parent,), daemon=True).start()
     with ending("deploy"):
         ask = not (args.yes or connect.cluster().is_lab)
         if ask and not (sys.stdin and sys.stdin.isatty()):
@@ -78,20 +76,20 @@ def _load(progress: report.Progress, ask: bool, limit: Sequence[str]) -> State:
     if progress.verbose:
         set_formatter(click.style)
         set_echo(click.echo)
-        setup_logging(logging.INFO)
+        log.setup_logging(logging.INFO)
     else:
         pyinfra.logger.addHandler(report.Problems(progress))
         pyinfra.logger.propagate = False
-    state, config = State(check_for_changes=ask), Config()
+    state, config = State(check_for_changes=ask), Config()  # type: ignore[no-untyped-call]
     state.cwd = str(HOME)
-    ctx_state.set(state)
-    ctx_config.set(config)
-    exec_file(str(HOME / "config.py"))
-    inventory = make_inventory(str(HOME / "inventory" / "hosts.py"), cwd=state.cwd)
-    ctx_inventory.set(inventory)
+    ctx_state.set(state)  # type: ignore[no-untyped-call]
+    ctx_config.set(config)  # type: ignore[no-untyped-call]
+    util.exec_file(str(HOME / "config.py"))
+    inventory = inventories.make_inventory(str(HOME / "inventory" / "hosts.py"), cwd=state.cwd)
+    ctx_inventory.set(inventory)  # type: ignore[no-untyped-call]
     only = [host for host in inventory if host.name in limit] if limit else None
     state.init(inventory, config, initial_limit=only)
-    state.add_callback_handler(progress)
+    state.add_callback_handler(progress)  # type: ignore[no-untyped-call]
     return state
 
 
@@ -105,7 +103,7 @@ def _deploy(state: State, progress: report.Progress, ask: bool) -> None:
     connect_all(state)
     progress.show("Compare the machines with the inventory")
     state.set_stage(StateStage.Prepare)
-    load_deploy_file(state, DEPLOY)
+    util.load_deploy_file(state, DEPLOY)
     if ask:
         progress.clear()
         if not (proposal := report.proposal(state, stale)):
@@ -116,7 +114,7 @@ def _deploy(state: State, progress: report.Progress, ask: bool) -> None:
     state.set_stage(StateStage.Execute)
     run_ops(state)
     if progress.verbose:
-        print_results(state)
+        prints.print_results(state)
 
 
 def _explained(
@@ -148,5 +146,5 @@ def _interrupted(progress: report.Progress, silently: bool) -> None:
 def _end_with(parent: int) -> None:
     """End when the command that holds the lock does: two deploys at once would collide."""
     while os.getppid() == parent:
-        gevent.sleep(0.1)
+        time.sleep(0.1)
     os._exit(1)

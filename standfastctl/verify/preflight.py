@@ -147,9 +147,7 @@ class Preflight:
         try:
             sets = tasks.render(self.cluster) if there else {}
         except BuildError as error:
-            found = [
-                Finding("archives", "built here", str(error), "make dist: the same everywhere")
-            ]
+            found = [Finding("archives", "built here", str(error), "standfastctl plan builds them")]
             self.cell("noted", label, "cluster", found)
             return
         for name, machine in there.items():
@@ -206,7 +204,7 @@ def run(as_json: bool = False) -> int:
             "`standfastctl verify` checks it"
         )
     else:
-        say = "mend what is marked, and look again" if wrong else "`standfastctl deploy` may begin"
+        say = "fix what is marked, and run it again" if wrong else "`standfastctl deploy` may begin"
     print(f"standfast: {say}", file=sys.stderr)
     return int(wrong)
 

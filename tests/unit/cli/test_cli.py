@@ -58,7 +58,7 @@ def test_the_only_inventory_is_found_from_a_subfolder(run, tmp_path, monkeypatch
     assert run("plan") == (0, f"{tmp_path}/inventory/a.yml {tmp_path} - {tmp_path}\n")
 
 
-@pytest.mark.parametrize("line", ["--inventory x/inventory/b.yml plan", "plan --inventory={}"])
+@pytest.mark.parametrize("line", ["--inventory x/inventory/y/../b.yml plan", "plan --inventory={}"])
 def test_the_option_wins_over_the_variable_and_names_the_project(line, run, tmp_path):
     os.environ["INVENTORY"] = "other.yml"
     named, folder = tmp_path / "x/inventory/b.yml", tmp_path / "x"
