@@ -151,7 +151,7 @@ def demo(_: Context, down: bool = False) -> int:
 def preflight(_: Context, json: bool = False, without: str = "") -> int:
     """Check that the machines are ready for a deploy.
 
-    Checks SSH, sudo, the operating system, memory, disks, clocks, ports and the sinks' databases.
+    Checks SSH, sudo, the operating system, disks, clocks, ports and the sinks' databases.
     It changes nothing, and is safe on a running cluster.
     """
     from standfastctl.verify import preflight

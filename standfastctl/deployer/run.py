@@ -85,6 +85,7 @@ def _load(progress: report.Progress, ask: bool, limit: Sequence[str]) -> State:
     ctx_state.set(state)  # type: ignore[no-untyped-call]
     ctx_config.set(config)  # type: ignore[no-untyped-call]
     util.exec_file(str(HOME / "config.py"))
+    _build_archives()
     inventory = inventories.make_inventory(str(HOME / "inventory" / "hosts.py"), cwd=state.cwd)
     ctx_inventory.set(inventory)  # type: ignore[no-untyped-call]
     only = [host for host in inventory if host.name in limit] if limit else None
@@ -93,11 +94,20 @@ def _load(progress: report.Progress, ask: bool, limit: Sequence[str]) -> State:
     return state
 
 
+def _build_archives() -> None:
+    """Build what is missing before the lock is taken, and before a lab's network is entered."""
+    import roles
+
+    try:
+        roles.artifacts()
+    except DeployError as error:
+        raise CommandError(str(error)) from None
+
+
 def _deploy(state: State, progress: report.Progress, ask: bool) -> None:
     from roles.before import stale
 
     cluster = connect.cluster()
-    tasks.rendered(cluster)  # archives are built before the lock is taken
     progress.show("Connect")
     state.set_stage(StateStage.Connect)
     connect_all(state)

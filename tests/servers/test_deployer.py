@@ -16,7 +16,7 @@ from tests.unit.ssh_base import Machine, make_key
 START = """
 import pyinfra_cli, sys
 from standfastctl.deployer import run
-run.DEPLOY, run.tasks.rendered = sys.argv.pop(1), lambda _: None
+run.DEPLOY, run._build_archives = sys.argv.pop(1), lambda: None
 run.main()
 """
 DEPLOY = """
