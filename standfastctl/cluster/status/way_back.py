@@ -39,7 +39,8 @@ def way_back(cluster: Cluster, seen: Snapshot, explain: Explain) -> tuple[list[C
 def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str]) -> list[Cause]:
     """Report the machines that answer nothing. Without a quorum, also offer a last stand."""
     if len(gone) == len(cluster.nodes):
-        do = "look at this controller's own network; if that is up, switch them on"
+        do = "check the control node's own network; if that is up, switch them on"
+        do += " (during a last stand only its survivors: the others would form a second cluster)"
         return [Cause("no machine answers to anything", do)]
     if not gone:
         return []

@@ -73,7 +73,7 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
         hosts = [name for name in holding if name in cluster.hosts]
         then = (
             "standfastctl status; where no quorum comes back: "
-            f"standfastctl last-stand {(hosts or ['HOST'])[0]}"
+            f"standfastctl last-stand {(hosts or holding)[0]}"
         )
         why = f"ZooKeeper's data are still there on {listed(holding)}, newer than any backup"
         return Refused(why, then)

@@ -214,7 +214,7 @@ def test_no_machine_at_all_is_rather_this_controllers_network() -> None:
 
     found = changed("healthy", silence)
     assert found.state == "down"
-    assert "controller's own network" in found.next
+    assert "control node's own network" in found.next
 
 
 # --- what can be written ---
