@@ -77,13 +77,13 @@ def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
             yield
         except SystemExit as end:
             if not end.code:
-                sys.stdout.flush()
+                _flush()
             raise
-        sys.stdout.flush()
+        _flush()
     except (StandfastError, OSError, KeyboardInterrupt) as error:
         gone = isinstance(error, BrokenPipeError) and _reader_gone()
         try:
-            sys.stdout.flush()
+            _flush()
         except OSError:  # Python's own flush at exit would fail too, and exit with 120
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         if gone:
@@ -94,6 +94,11 @@ def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
         if then is None and again and code != 2:
             then = f"{again} goes on from here"
         die(f"{command}: {what}" + (f"\nnext: {then}" if then else ""), code)
+
+
+def _flush() -> None:
+    if sys.stdout:  # None if it was closed
+        sys.stdout.flush()
 
 
 def _explained(error: BaseException) -> tuple[str, int]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 import ssl
-import struct
 from contextlib import closing
 from functools import partial
 from http import HTTPStatus
@@ -14,6 +13,7 @@ from pathlib import Path
 from confluent_kafka import KafkaError, KafkaException
 
 from standfast import clients, deadlines
+from standfast.protocol import requests
 from standfast.supervision import turns
 from standfastctl.cluster.model import Cluster
 
@@ -21,7 +21,7 @@ ANSWER = 10.0  # seconds for one that should come
 PATIENCE = 2.0  # seconds for one that should not
 # ZooKeeper's question for its state. TLS wants to see five bytes before it sends anybody away.
 SRVR = b"srvr\n"
-VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, -1)  # Kafka's ApiVersions, which needs no right
+VERSIONS = requests.api_versions().framed(correlation=1, client="")
 BEGINS = bytes(6)  # the first bytes that a voter says to another one
 WAITS = 1.0  # seconds, less than a voter waits for more
 TRIES = 3  # so often: a busy one may need longer to send somebody away

@@ -6,14 +6,14 @@ this question (its issue 4605).
 
 from __future__ import annotations
 
-import struct
 import threading
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer
 from standfast.servers import questions
-from standfast.servers.answer import Answer
 from standfast.supervision import HOUR, Sparing, alarm, over
 
 if TYPE_CHECKING:
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 
 LOOK_SECONDS = 60.0
 ANSWER_SECONDS = 2.0
-FIND_COORDINATOR, DESCRIBE_GROUPS = 10, 15
 
 
 def watch(bootstrap: Sequence[str], group: str, name: str) -> None:
@@ -60,14 +59,13 @@ def members(bootstrap: Sequence[str], group: str) -> list[tuple[str, str]]:
 
     Raises OSError where no broker answers, or none that makes sense.
     """
-    name, each = questions.text(group), ANSWER_SECONDS
-    found = questions.any_answer(bootstrap, FIND_COORDINATOR, name, each * len(bootstrap))
+    seconds = ANSWER_SECONDS * len(bootstrap)
+    found = questions.any_answer(bootstrap, requests.find_coordinator(group), seconds)
     error, _node, coordinator = found.number("h"), found.number("i"), found.text()
     if error:
         raise ConnectionError(f"no coordinator: error {error}")
     at = f"{coordinator}:{found.number('i')}"
-    asked = struct.pack(">i", 1) + name + b"\0"  # one group, without the operations that we may do
-    found = Answer(questions.kafka_answer(at, DESCRIBE_GROUPS, 4, asked, ANSWER_SECONDS))
+    found = Answer(questions.kafka_answer(at, requests.describe_groups(group), ANSWER_SECONDS))
     found.number("i"), found.number("i")  # throttled for, and how many groups
     if error := found.number("h"):
         raise ConnectionError(f"the group cannot be described: error {error}")

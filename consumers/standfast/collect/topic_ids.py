@@ -7,8 +7,9 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer
 from standfast.servers import questions
-from standfast.servers.answer import Answer, compact_array, compact_text
 from standfast.sinks.base import Unavailable
 from standfast.supervision import alarm, turns
 
@@ -20,7 +21,6 @@ HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not
 ANSWER_SECONDS = 1.0
 PATIENCE_SECONDS = 0.5  # how long `of` waits for a dead controller, once
 ONCE_SECONDS = 10.0  # how long `topic_id` waits
-METADATA = 3  # the protocol's number of this question
 
 
 class TopicIds:
@@ -126,10 +126,7 @@ def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str,
     librdkafka sends this question to the controller alone. While that is away, it connects some
     thousand times a second, until the question's time-out.
     """
-    asked = compact_array(bytes(16) + compact_text(topic) + b"\0" for topic in topics)
-    # Tagged fields end the header. Do not auto-create topics, or ask for authorized operations.
-    content = b"\0" + asked + b"\0\0\0"
-    return parse(kept.kafka_answer(address, METADATA, 12, content, ANSWER_SECONDS))
+    return parse(kept.kafka_answer(address, requests.metadata_with_ids(topics), ANSWER_SECONDS))
 
 
 def parse(answer: bytes) -> tuple[str, dict[str, str]]:

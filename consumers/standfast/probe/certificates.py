@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import os
 import ssl
-import struct
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -19,8 +18,9 @@ from standfast import clients
 from standfast.feed.expiry import PEM, earliest
 from standfast.metrics.text import publish, sample
 from standfast.probe.turns import Turns
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer
 from standfast.servers import questions
-from standfast.servers.answer import Answer
 from standfast.supervision import Sparing, alarm, over, say
 
 if TYPE_CHECKING:
@@ -33,7 +33,6 @@ ANSWER = 10.0  # seconds for a broker's answer
 SOON = (30, 14, 3)  # days before its end at which a certificate is an alarm, each time anew
 CLIENTS = "clients.crt"  # beside the broker's certificate: its truststore
 AGAIN = 3600.0  # seconds after which that is said once more
-ALTER, BROKER, DELETE = 44, 4, 1  # Kafka's numbers: IncrementalAlterConfigs, and what it alters
 AUTHORITY, ELSEWHERE = "an authority", " (handed out)"  # names in an alarm and in the metric
 FILES = ("listener.name.ssl.ssl.keystore.location", "listener.name.ssl.ssl.truststore.location")
 
@@ -134,15 +133,10 @@ def take(broker: Server, folder: Path) -> None:
 
 def reload(broker: Server) -> None:
     """Have a broker reload its key, its certificate and its truststore. Raises as `take`."""
-    name = str(broker.broker_id).encode()
-    settings = b"".join(
-        struct.pack(f">h{len(one)}sbh", len(one), one.encode(), DELETE, -1) for one in FILES
-    )
-    resource = struct.pack(f">bh{len(name)}si", BROKER, len(name), name, len(FILES)) + settings
-    content = struct.pack(">i", 1) + resource + b"\0"  # validate_only: false
+    assert broker.broker_id is not None
+    request = requests.incremental_alter_configs(broker.broker_id, delete=FILES)
     # The request holds no secret, and the broker's certificate may have expired.
-    answer = questions.kafka_answer(broker.address, ALTER, 0, content, ANSWER, anybody=True)
-    read = Answer(answer)
+    read = Answer(questions.kafka_answer(broker.address, request, ANSWER, anybody=True))
     read.skip(4 + 4)  # how long it was throttled, how many answers
     if read.number("h"):
         raise Declined(read.text())

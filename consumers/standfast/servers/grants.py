@@ -4,11 +4,11 @@ whatever no ACL allows.
 
 from __future__ import annotations
 
-import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from standfast.servers.answer import Answer, complain
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer, complain
 from standfast.servers.questions import kafka_answer
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from confluent_kafka.admin import AdminClient
 
-DESCRIBE, ANY, LITERAL, ALLOW = 29, 1, 3, 3  # the protocol's numbers
+LITERAL, ALLOW = 3, 3  # the protocol's numbers
 NOT = "not "  # prefix of a forbidden operation; a denial overrides any grant
 ALIKE = "…"  # at a name's end: all names with this prefix
 
@@ -61,8 +61,7 @@ def enforced(broker: str, seconds: float) -> list[Grant]:
 
     kinds = {2: "topic", 3: "group", 4: "broker", 5: "transactional_id"}
     operations = {one.value: one.name.lower() for one in AclOperation}
-    every = struct.pack(">bhbhhbb", ANY, -1, ANY, -1, -1, ANY, ANY)
-    read = Answer(kafka_answer(broker, DESCRIBE, 1, every, seconds))
+    read = Answer(kafka_answer(broker, requests.describe_acls(), seconds))
     read.skip(4)  # how long it was throttled
     complain(read.number("h"), read.text())
     found = []

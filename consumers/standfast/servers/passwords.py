@@ -6,7 +6,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from standfast.servers.answer import complain
+from standfast.protocol import requests
+from standfast.protocol.answer import complain
 from standfast.servers.questions import any_answer
 
 if TYPE_CHECKING:
@@ -14,7 +15,6 @@ if TYPE_CHECKING:
 
     from confluent_kafka.admin import AdminClient
 
-DESCRIBE = 50  # the protocol's number of the request
 ROUNDS = 16384  # of hashing, the most that Kafka takes: each makes guessing slower
 
 
@@ -22,8 +22,7 @@ def there(brokers: Sequence[str], seconds: float) -> list[str]:
     """Return the users who have a password. Raises OSError. librdkafka's own request is not used:
     it aborts the process if a broker declines it.
     """
-    tags, every = b"\0", b"\0"
-    read = any_answer(brokers, DESCRIBE, tags + every + tags, seconds)
+    read = any_answer(brokers, requests.describe_user_scram_credentials(), seconds)
     read.skip(1 + 4)  # further fields, how long it was throttled
     complain(read.number("h"), read.compact_text())
     found = []

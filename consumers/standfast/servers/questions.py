@@ -18,7 +18,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from standfast import clients, deadlines
-from standfast.servers.answer import CORRELATION, Answer
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer
+from standfast.protocol.requests import Request
 
 if TYPE_CHECKING:
     import socket
@@ -123,46 +125,34 @@ def kafka_metadata(address: str, timeout: float) -> Metadata:
     The request passes through the broker's network threads, its queue and its request handlers,
     so an answer says that all three move. `timeout` in seconds.
     """
-    return parse_metadata(_metadata(address, timeout, topics=0))[0]
+    return parse_metadata(kafka_answer(address, requests.metadata(False), timeout))[0]
 
 
 def kafka_partitions(address: str, timeout: float) -> dict[str, Partition]:
     """Every partition ("trades-0") as the broker at "host:port" knows it; `timeout` in seconds."""
-    return parse_metadata(_metadata(address, timeout, topics=-1))[1]
+    return parse_metadata(kafka_answer(address, requests.metadata(True), timeout))[1]
 
 
-def _metadata(address: str, timeout: float, topics: int) -> bytes:
-    # The number of topics: 0 for none of them, -1 (null) for all.
-    return kafka_answer(address, 3, 1, struct.pack(">i", topics), timeout)
-
-
-def kafka_answer(
-    address: str, kind: int, version: int, content: bytes, timeout: float, anybody: bool = False
-) -> bytes:
+def kafka_answer(address: str, request: Request, timeout: float, anybody: bool = False) -> bytes:
     """Send a request to the broker at "host:port"; return its answer from the correlation id on.
-    `kind` is the API key; `timeout` in seconds; `anybody` as for clients.connection.
+    `timeout` in seconds; `anybody` as for clients.connection.
     """
     with _asked(address, timeout, anybody) as (sock, deadline):
-        return _answered(sock, kind, version, content, deadline)
+        return _answered(sock, request, deadline)
 
 
-def any_answer(brokers: Sequence[str], kind: int, content: bytes, seconds: float) -> Answer:
-    """Send a request (version 0) to `brokers` ("host:port") in turn, and return the first answer. A
+def any_answer(brokers: Sequence[str], request: Request, seconds: float) -> Answer:
+    """Send a request to `brokers` ("host:port") in turn, and return the first answer. A
     dead broker uses only its share of the `seconds`. Raises ConnectionError if none answers.
     """
     why, until = "no broker was named", time.monotonic() + seconds
     for left, broker in zip(range(len(brokers), 0, -1), brokers, strict=True):
         share = max(0.05, until - time.monotonic()) / min(left, 3)  # enough among many
         try:
-            return Answer(kafka_answer(broker, kind, 0, content, share))
+            return Answer(kafka_answer(broker, request, share))
         except OSError as error:
             why = f"{broker} does not answer ({error})"
     raise ConnectionError(why)
-
-
-def text(content: str) -> bytes:
-    """Encode a string for a request: its length, then its UTF-8."""
-    return struct.pack(">h", len(content.encode())) + content.encode()
 
 
 class Kept:
@@ -173,14 +163,12 @@ class Kept:
     def __init__(self) -> None:
         self._open: dict[str, socket.socket] = {}
 
-    def kafka_answer(
-        self, address: str, kind: int, version: int, content: bytes, timeout: float
-    ) -> bytes:
+    def kafka_answer(self, address: str, request: Request, timeout: float) -> bytes:
         """As the module's kafka_answer. After an error the next question connects anew."""
         deadline = time.monotonic() + timeout
         sock = self._open.pop(address, None) or clients.connection(address, timeout)
         try:
-            answer = _answered(sock, kind, version, content, deadline)
+            answer = _answered(sock, request, deadline)
         except OSError:
             sock.close()
             raise
@@ -188,14 +176,9 @@ class Kept:
         return answer
 
 
-def _answered(
-    sock: socket.socket, kind: int, version: int, content: bytes, deadline: float
-) -> bytes:
-    # Request header 1: api key, version, correlation id, client id.
-    client = b"standfast-probe"
-    head = struct.pack(f">hhih{len(client)}s", kind, version, CORRELATION, len(client), client)
+def _answered(sock: socket.socket, request: Request, deadline: float) -> bytes:
     sock.settimeout(max(0.001, deadline - time.monotonic()))
-    sock.sendall(struct.pack(">i", len(head + content)) + head + content)
+    sock.sendall(request.framed())
     (size,) = struct.unpack(">i", _exactly(sock, 4, deadline))
     if not 4 <= size <= LARGEST:
         raise ConnectionError(f"an answer of {size} bytes: not Kafka's protocol")

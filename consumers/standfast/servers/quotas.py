@@ -5,17 +5,16 @@ Every question takes some brokers ("host:port"), of which any can answer, and ra
 
 from __future__ import annotations
 
-import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from standfast.servers.answer import complain
-from standfast.servers.questions import any_answer, text
+from standfast.protocol import requests
+from standfast.protocol.answer import complain
+from standfast.servers.questions import any_answer
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-DESCRIBE, ALTER = 48, 49  # the protocol's numbers of the requests
 USER = "User:"
 
 
@@ -32,8 +31,7 @@ class Quota:
 
 def there(brokers: Sequence[str], seconds: float) -> list[Quota]:
     """Every quota that is set."""
-    every = struct.pack(">i?", 0, False)  # no condition
-    read = any_answer(brokers, DESCRIBE, every, seconds)
+    read = any_answer(brokers, requests.describe_client_quotas(), seconds)
     read.skip(4)  # how long it was throttled
     complain(read.number("h"), read.text())
     found = []
@@ -46,13 +44,8 @@ def there(brokers: Sequence[str], seconds: float) -> list[Quota]:
 
 def give(brokers: Sequence[str], quotas: Iterable[Quota], seconds: float) -> None:
     """Set the quotas, within `seconds`."""
-    entries = [
-        struct.pack(">i", 1) + text("user") + text(quota.principal.removeprefix(USER))
-        + struct.pack(">i", 1) + text(quota.what) + struct.pack(">d?", quota.most, False)
-        for quota in quotas
-    ]  # fmt: skip
-    content = struct.pack(">i", len(entries)) + b"".join(entries) + struct.pack(">?", False)
-    read = any_answer(brokers, ALTER, content, seconds)
+    entries = [(one.principal.removeprefix(USER), one.what, one.most) for one in quotas]
+    read = any_answer(brokers, requests.alter_client_quotas(entries), seconds)
     read.skip(4)
     for _ in range(read.number("i")):
         complain(read.number("h"), read.text())

@@ -8,20 +8,18 @@ partition never has fewer in-sync copies than before. Every question takes some 
 
 from __future__ import annotations
 
-import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from standfast.protocol import requests
+from standfast.protocol.answer import Answer, complain
 from standfast.servers import questions
-from standfast.servers.answer import Answer, compact_array, compact_text, complain
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-ALTER, LIST, DESCRIBE_DISKS = 45, 46, 35  # the protocol's numbers of the requests
 DONE_ALREADY = 85  # NO_REASSIGNMENT_IN_PROGRESS: nothing is left to cancel
 SECONDS = 10.0  # for an answer
-TAGS = b"\0"  # no further fields
 
 Place = tuple[str, int]  # a partition: its topic and number
 
@@ -50,14 +48,7 @@ def begin(brokers: Sequence[str], wanted: Mapping[Place, Sequence[int] | None]) 
     """Move partitions to the `wanted` replicas, the preferred leader first. None cancels a
     partition's move. Returns when the controller has noted the request.
     """
-    topics: dict[str, list[bytes]] = {}
-    for (topic, number), replicas in wanted.items():
-        of = b"\0" if replicas is None else compact_array(struct.pack(">i", b) for b in replicas)
-        topics.setdefault(topic, []).append(struct.pack(">i", number) + of + TAGS)
-    asked = compact_array(
-        compact_text(topic) + compact_array(of) + TAGS for topic, of in topics.items()
-    )
-    read = _controller(brokers, ALTER, struct.pack(">i", int(1000 * SECONDS)) + asked + TAGS)
+    read = _controller(brokers, requests.alter_partition_reassignments(wanted, SECONDS))
     for _ in range(read.compact_count()):
         topic = read.compact_text()
         for _ in range(read.compact_count()):
@@ -70,8 +61,7 @@ def begin(brokers: Sequence[str], wanted: Mapping[Place, Sequence[int] | None]) 
 
 def under_way(brokers: Sequence[str]) -> dict[Place, Reassignment]:
     """Every partition that is being moved."""
-    every = b"\0"  # a null in place of a list of topics
-    read = _controller(brokers, LIST, struct.pack(">i", int(1000 * SECONDS)) + every + TAGS)
+    read = _controller(brokers, requests.list_partition_reassignments(SECONDS))
     found = {}
     for _ in range(read.compact_count()):
         topic = read.compact_text()
@@ -85,8 +75,7 @@ def under_way(brokers: Sequence[str]) -> dict[Place, Reassignment]:
 
 def disk(broker: str) -> Disk:
     """What lies on one broker's disk; copies that are being filled count with what they have."""
-    every = b"\0"
-    read = Answer(questions.kafka_answer(broker, DESCRIBE_DISKS, 4, TAGS + every + TAGS, SECONDS))
+    read = Answer(questions.kafka_answer(broker, requests.describe_log_dirs(), SECONDS))
     read.skip(1 + 4)  # further fields, how long it was throttled
     complain(read.number("h"), "")
     size, free, copies = 0, 0, dict[Place, int]()
@@ -104,7 +93,7 @@ def disk(broker: str) -> Disk:
     return Disk(size, free, copies)
 
 
-def _controller(brokers: Sequence[str], kind: int, content: bytes) -> Answer:
+def _controller(brokers: Sequence[str], request: requests.Request) -> Answer:
     """Return the controller's answer, read past its leading error field. Raises OSError."""
     why = "no broker was named"
     for broker in brokers:
@@ -115,7 +104,7 @@ def _controller(brokers: Sequence[str], kind: int, content: bytes) -> Answer:
             continue
         if found.controller in found.brokers:
             at = found.brokers[found.controller]
-            read = Answer(questions.kafka_answer(at, kind, 0, TAGS + content, 2 * SECONDS))
+            read = Answer(questions.kafka_answer(at, request, 2 * SECONDS))
             read.skip(1 + 4)
             complain(read.number("h"), read.compact_text())
             return read

@@ -26,7 +26,7 @@ from standfastctl.errors import ending
 from standfastctl.tasks import lock
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit.noted import note
-from standfastctl.tasks.audit.screen import BUT_FOR_LETTERS, many, show
+from standfastctl.tasks.audit.screen import BUT_FOR_LETTERS, Found, many, show
 
 SECONDS = 600.0  # for one part
 PART = 100_000  # records brought between two steps of the bar
@@ -109,7 +109,7 @@ def brought_back(answer: Mapping[str, Any]) -> str:
     return said
 
 
-def say_gone(console: Console, found: auditing.Found) -> int:
+def say_gone(console: Console, found: Found) -> int:
     """Print and return the number of records that no refill can recover."""
     if gone := found.count("gone"):
         why = "the log deleted them before any sink had them"
@@ -117,9 +117,7 @@ def say_gone(console: Console, found: auditing.Found) -> int:
     return gone
 
 
-def bring_all(
-    cluster: Cluster, console: Console, found: auditing.Found, missing: int, rate: float
-) -> int:
+def bring_all(cluster: Cluster, console: Console, found: Found, missing: int, rate: float) -> int:
     """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
     total = Counter[str]()
     with Progress(console=console, transient=True) as progress:

@@ -12,11 +12,14 @@ from confluent_kafka.admin import NewTopic
 from kazoo.security import OPEN_ACL_UNSAFE
 
 from standfast import clients
-from standfast.servers import questions
+from standfast.collect import strangers
+from standfast.collect.topic_ids import topic_id
+from standfast.servers import questions, reassignments
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.security import identities
 from standfastctl.connect import authority
+from standfastctl.drills.wait import wait_until
 from standfastctl.tasks.backup import tree
 from standfastctl.verify.strangers import SRVR, VERSIONS, kept_out, let_in
 from tests.drills.intruder import open_nodes
@@ -232,3 +235,14 @@ def test_a_revoked_application_is_denied_everything_and_its_next_identity_is_not
     assert sent(secured, "trades", by=producer) == "TOPIC_AUTHORIZATION_FAILED"
     become("feed", revoked)
     assert sent(secured, "trades") == ""
+
+
+def test_a_broker_answers_our_own_requests_for_replicas_topic_ids_and_groups(secured):
+    at, trades = [secured.bootstrap], ("trades", 0)
+    reassignments.begin(at, {trades: questions.kafka_partitions(at[0], 10)["trades-0"].replicas})
+    with pytest.raises(OSError, match="does not move trades 0"):
+        reassignments.begin(at, {trades: (99,)})
+    assert reassignments.under_way(at) == {}
+    assert trades in reassignments.disk(at[0]).copies
+    assert len(topic_id(at, "trades")) == 22
+    assert wait_until(lambda: strangers.members(at, "nobody") == [], 60, "a coordinator")

@@ -7,6 +7,7 @@ import struct
 import pytest
 
 from standfast import clients
+from standfast.protocol.requests import Request
 from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.verify.canary import CODECS, Flight, _send
@@ -21,7 +22,7 @@ def codec_of_first_batch(bootstrap: str, topic: str) -> int:
     name = struct.pack(f">h{len(topic)}s", len(topic), topic.encode())
     wanted = struct.pack(">iiiib", -1, 1000, 1, 2**20, 0) + struct.pack(">i", 1) + name
     answer = questions.kafka_answer(
-        bootstrap, FETCH, 4, wanted + struct.pack(">iiqi", 1, 0, 0, 2**20), 10
+        bootstrap, Request(FETCH, 4, wanted + struct.pack(">iiqi", 1, 0, 0, 2**20)), 10
     )
     # Correlation, throttle, one topic, one partition, its marks, no aborted transactions, a length.
     batch = 12 + len(name) + 4 + 4 + 2 + 8 + 8 + 4 + 4

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from standfast.collect import strangers
-from standfast.servers.questions import CORRELATION
+from standfast.protocol.answer import CORRELATION
 
 Serve = Callable[..., str]
 

@@ -11,8 +11,8 @@ import pytest
 
 from standfast.collect import topic_ids
 from standfast.collect.topic_ids import TopicIds
+from standfast.protocol.answer import CORRELATION, Answer
 from standfast.servers import questions
-from standfast.servers.answer import CORRELATION, Answer
 from standfast.sinks.base import Unavailable
 
 # A Kafka 3.9.2's answer about a topic of two partitions and one that does not exist.
@@ -144,7 +144,7 @@ def test_an_answer_that_is_cut_short_is_none(end: int) -> None:
 @pytest.mark.parametrize("count", [126, 127, 255, 20_000])
 def test_any_number_of_topics_is_asked_for(count: int) -> None:
     sent = []
-    kept: Any = SimpleNamespace(kafka_answer=lambda *asked: sent.append(asked[3]) or ANSWER)
+    kept: Any = SimpleNamespace(kafka_answer=lambda *asked: sent.append(asked[1].content) or ANSWER)
     topic_ids.ask(kept, "a:1", ["t" * 249] * count)
     read = Answer(CORRELATION.to_bytes(4) + sent[0][1:])
     assert read.compact_count() == count

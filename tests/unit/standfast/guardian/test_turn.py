@@ -21,7 +21,7 @@ from standfast.guardian import guardian, log
 from standfast.guardian.decide import ALONE, BELIEF, Action, Record, Sight, Topic
 from standfast.guardian.guardian import EVERY, TOO_LATE, Config, Guardian
 from standfast.guardian.registry import PATIENCE, Unknown
-from standfast.servers import questions
+from standfast.protocol.answer import CORRELATION
 from tests.unit import voters_base
 
 ME, NOW = 3, 1_700_000_000.0
@@ -437,7 +437,7 @@ def broker() -> Iterator[str]:
     class Answer(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             self.request.recv(1024)
-            answer = struct.pack(">iiii", questions.CORRELATION, 0, -1, 0)
+            answer = struct.pack(">iiii", CORRELATION, 0, -1, 0)
             self.request.sendall(struct.pack(">i", len(answer)) + answer)
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Answer) as server:

@@ -11,8 +11,9 @@ import pytest
 
 from standfast.probe.decide import Process
 from standfast.probe.stuck_copies import ONCE, STILL, Copies, Fetching, behind
+from standfast.protocol.answer import CORRELATION
 from standfast.servers.local import Server
-from standfast.servers.questions import CORRELATION, Partition, parse_metadata
+from standfast.servers.questions import Partition, parse_metadata
 
 WHOLE = Partition(1, (1, 2, 3), (1, 2, 3))
 WITHOUT_3 = replace(WHOLE, isr=(1, 2))

@@ -6,11 +6,13 @@ import struct
 
 import pytest
 
+from standfast.protocol.answer import CORRELATION
+from standfast.protocol.requests import Request, compact_count
 from standfast.servers import questions, reassignments
-from standfast.servers.answer import CORRELATION, compact_count
 from standfast.servers.questions import Metadata
-from standfast.servers.reassignments import ALTER, DESCRIBE_DISKS, LIST, Disk, Reassignment
+from standfast.servers.reassignments import Disk, Reassignment
 
+ALTER, LIST, DESCRIBE_DISKS = 45, 46, 35  # Kafka's API keys
 BROKERS = ["kafka1:9092", "kafka2:9092"]
 HEAD = struct.pack(">i", CORRELATION) + b"\0" + bytes(4)  # and how long it was throttled
 FINE = bytes(2) + b"\0"  # no error, no words
@@ -30,8 +32,8 @@ class Kafka:
             raise TimeoutError("no answer within 1 s")
         return Metadata({2: "kafka2:9092", 3: "kafka3:9092"}, 3)
 
-    def take(self, address: str, kind: int, version: int, content: bytes, _: float) -> bytes:
-        self.asked.append((address, kind, version, content))
+    def take(self, address: str, request: Request, _: float) -> bytes:
+        self.asked.append((address, *request))
         return self.answer
 
 

@@ -8,9 +8,10 @@ import pytest
 
 from standfast.__main__ import main
 from standfast.errors import Failure, UserError
+from standfast.protocol.answer import CORRELATION
 from standfast.servers import local, questions, wait
 from standfast.servers.local import Server
-from standfast.servers.questions import CORRELATION, Metadata, parse_metadata
+from standfast.servers.questions import Metadata, parse_metadata
 
 ONE, TWO, THREE = "198.18.0.11:9092", "198.18.0.12:9092", "198.18.0.13:9092"
 KAFKA = Server("kafka", "kafka.service", ONE, (TWO, THREE), (), broker_id=1)

@@ -1,9 +1,8 @@
-"""Kafka's protocol: an answer, read field by field; and the compact form of a request's fields."""
+"""Kafka's protocol: an answer, read field by field."""
 
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable
 
 CORRELATION = 0x5F  # the id of our requests, which their answers repeat
 
@@ -52,25 +51,6 @@ class Answer:
     def compact_text(self) -> str:
         """A text in the compact form; "" where there is none."""
         return self.skip(self.compact_count()).decode("utf-8", "replace")
-
-
-def compact_count(of: int) -> bytes:
-    """Write how many items or bytes follow: one more than that, seven bits a byte."""
-    of, found = of + 1, b""
-    while of > 127:
-        found, of = found + bytes([of & 127 | 128]), of >> 7
-    return found + bytes([of])
-
-
-def compact_text(content: str) -> bytes:
-    """Write a text: its length in bytes, then its UTF-8."""
-    return compact_count(len(content.encode())) + content.encode()
-
-
-def compact_array(items: Iterable[bytes]) -> bytes:
-    """Write a list: its length, then its items, which are written already."""
-    found = list(items)
-    return compact_count(len(found)) + b"".join(found)
 
 
 def complain(error: int, why: str) -> None:
