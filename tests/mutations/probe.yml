@@ -55,3 +55,10 @@ consumers/standfast/probe/asker.py:
     - why: A disk that complains does not make its server look hung.
       text: if not complaint or not self._errors_count
       becomes: if not complaint
+
+consumers/standfast/alert/decide.py:
+  tests: [standfast/alert/test_decide]
+  without:
+    - why: Text that a user's script prints cannot raise or end one of Standfast's alarms.
+      text: (script and RESERVED.fullmatch(found[2]))
+      becomes: "False"

@@ -28,6 +28,12 @@ OFTEN = 3  # beginnings within an hour: the state comes and goes
 RETRY_FIRST, RETRY_LONGEST = 5.0, 300.0  # seconds after an attempt that failed
 
 LINE = re.compile(r"(alarm|over) ([A-Za-z0-9][\w.-]{0,299}): (.+)", re.DOTALL)
+# The causes that Standfast raises itself. A user's script can neither raise nor end them.
+RESERVED = re.compile(
+    r"last-stand|min-isr-lowered|offline|ensemble|no-quorum|partitions-offline|under-min-isr|disk"
+    r"|dead-letters|certificate|clock|probe|mended-kafka|gate-clock|(gate|hang)-(kafka|zookeeper)"
+    r"|(away|restarts|late|sink-away|stuck|moved|stranger|damaged|conflict|anew|undelivered)-.+"
+)
 UNITS = re.compile(r"(kafka|zookeeper|standfast-[\w.-]+|consumer-[\w.-]+)\.service")
 OWN = "standfast-alert.service"  # this service's own lines must not come back as alarms
 SERVERS = ("kafka.service", "zookeeper.service")
@@ -205,6 +211,8 @@ def line_of(entry: Mapping[str, Any]) -> Line | None:
         # The servers log no priorities. Such a line is a client's text after a line break (in a
         # client id, say), which log4j passes on as it is.
         return None
+    # systemd names a unit's output after its program, whatever is printed. A collector's is TAG.
+    script = unit.startswith("consumer-") and _text(entry.get("SYSLOG_IDENTIFIER")) != TAG
     if not UNITS.fullmatch(unit):
         # A person's shell, or systemd itself speaking of a unit.
         unit = _text(entry.get("UNIT"))
@@ -216,7 +224,7 @@ def line_of(entry: Mapping[str, Any]) -> Line | None:
         return None
     at = int(_text(entry.get("__REALTIME_TIMESTAMP")) or 0) / 1e6
     found = LINE.fullmatch(message)
-    if found is None:
+    if found is None or (script and RESERVED.fullmatch(found[2])):
         return Line(unit.removesuffix(".service") or TAG, message[:LONGEST], at, unit)
     kind, cause, sentence = found.groups()
     return Line(cause, sentence[:LONGEST], at, unit, over=kind == "over")

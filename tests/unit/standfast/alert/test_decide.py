@@ -10,6 +10,7 @@ import pytest
 from standfast.alert import decide
 from standfast.alert.decide import MOST, REST, Book, Line, line_of, read, retry
 from standfast.supervision import HOUR
+from standfastctl.cluster.monitoring.rules import alarms
 
 START = 1_800_000_000.0
 
@@ -260,3 +261,15 @@ def test_an_entry_of_the_journal_is_an_alarm(of: dict[str, Any], cause: str, sen
 )
 def test_what_is_no_alarm_of_ours_is_let_alone(of: dict[str, Any]) -> None:
     assert line_of(of) is None
+
+
+@pytest.mark.parametrize("kind", ["alarm", "over"])
+def test_a_users_script_raises_and_ends_its_own_alarms_alone(kind):
+    def read(cause, program):
+        line = line_of(entry(f"{kind} {cause}: x", "consumer-a.service", SYSLOG_IDENTIFIER=program))
+        return line.cause, line.over
+
+    for cause in (one.cause for one in alarms() if one.own and one.cause != "other"):
+        assert read(cause, "standfast") == (cause, kind == "over")
+        assert read(cause, "python3") == ("consumer-a", False)
+    assert read("large-trade", "python3") == ("large-trade", kind == "over")
