@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
+import subprocess
+import sys
 from collections.abc import Iterator
+from functools import cache
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
+
+from tests.unit import inventory_base
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs/architecture.md").read_text("utf-8")
@@ -23,6 +30,8 @@ INSIDE = [
     if len(row) == 2
 ]
 MOST = 9  # files beside the folders of a package
+# They only keep the module names of an earlier release importable.
+ALIASES = {ROOT / "consumers/standfast/ledger.py", ROOT / "consumers/standfast/union.py"}
 LONG = 300  # lines
 
 
@@ -47,16 +56,32 @@ def statements(node: ast.AST) -> Iterator[ast.AST]:
             yield from statements(child)
 
 
-def imports(path: Path) -> Iterator[str]:
-    """All that a file imports of ours: at its top, inside functions and for types alone."""
+@cache
+def imported_by(path: Path) -> list[str]:
+    """All that a file imports: at its top, inside functions and for types alone."""
+    found = []
     for node in statements(ast.parse(path.read_text("utf-8"))):
-        found = []
         if isinstance(node, ast.Import):
-            found = [alias.name for alias in node.names]
+            found += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            found = [f"{node.module}.{alias.name}" for alias in node.names]
-        found = [name.removeprefix("standfastctl.") for name in found]
-        yield from (name for name in found if name.split(".")[0] in OTHERS)
+            assert not node.level, f"{path}: a relative import"
+            found += [f"{node.module}.{alias.name}" for alias in node.names]
+    return found
+
+
+def imports(path: Path) -> Iterator[str]:
+    """Those imports that are ours, by the names of the first table."""
+    found = (name.removeprefix("standfastctl.") for name in imported_by(path))
+    return (name for name in found if name.split(".")[0] in OTHERS)
+
+
+def product() -> dict[str, Path]:
+    """The modules that users run, by their full names."""
+    return {
+        ".".join(path.relative_to(top.parent).with_suffix("").parts).removesuffix(".__init__"): path
+        for top in (ROOT / "standfastctl", ROOT / "consumers/standfast", ROOT / "roles")
+        for path in top.rglob("*.py")
+    }
 
 
 def modules() -> Iterator[tuple[str, Path]]:
@@ -72,7 +97,7 @@ def test_every_import_is_one_that_the_page_allows() -> None:
         f"{path.relative_to(ROOT)} imports {imported}"
         for module, path in modules()
         for imported in imports(path)
-        if not may_import(module, imported)
+        if not may_import(module, imported) and path not in ALIASES
     }
     assert wrong == set(), 'see "The house" in docs/architecture.md'
 
@@ -96,7 +121,7 @@ def test_an_import_that_leads_back_up_is_not_allowed(importer: str, imported: st
 )
 def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(package: str) -> None:
     folder = ROOT / package
-    beside = sorted(path.name for path in folder.iterdir() if path.is_file())
+    beside = sorted(path.name for path in set(folder.iterdir()) - ALIASES if path.is_file())
     assert len(beside) <= MOST, beside
     inside = {f"{folder.name}.{path.parent.name}" for path in folder.glob("*/*.py")}
     assert inside == {name for name in INSIDE if name.split(".")[0] == folder.name}
@@ -107,3 +132,43 @@ def test_a_long_file_says_why_in_its_head() -> None:
     texts = {path: path.read_text("utf-8") for _, path in modules() if "test_" not in path.name}
     long = {path: text for path, text in texts.items() if text.count("\n") > LONG}
     assert [path for path, text in long.items() if f"\nOver {LONG} lines: " not in text] == []
+
+
+def test_no_modules_import_each_other_in_a_circle():
+    known = product()
+    graph = {
+        module: {name if name in known else name.rpartition(".")[0] for name in imported_by(path)}
+        for module, path in known.items()
+    }
+    assert "standfastctl.connect.ssh" in graph["standfastctl.connect.inventory"]
+    TopologicalSorter(graph).prepare()  # its CycleError names the circle
+
+
+def test_the_control_nodes_package_has_few_files_beside_its_folders_and_all_are_on_the_page():
+    package = ROOT / "standfastctl"
+    assert len(list(package.glob("*.py"))) <= MOST
+    assert {path.parent.relative_to(ROOT) for path in package.glob("*/*.py")} <= set(PLACES)
+
+
+def test_no_product_code_lies_under_tests_but_the_checks():
+    checks = list((ROOT / "tests/verify").rglob("*.py"))
+    assert {p.stem for p in checks if not p.stem.startswith("test_")} <= {"__init__", "conftest"}
+    for path in (*product().values(), *checks):
+        assert [name for name in imported_by(path) if name.startswith("tests.")] == [], path
+
+
+def test_the_lab_is_imported_for_a_labs_inventory_alone(tmp_path):
+    """The first table lets these alone import the lab or the drills."""
+    entries = ("standfastctl.cli", "standfastctl.commands", "standfastctl.connect")
+    names = [name for name in product() if name.startswith(entries)]
+    program = (
+        f"import sys, {', '.join(names)}\n"
+        "standfastctl.connect.begin('a test of')\n"
+        "print([name for name in sys.modules if name.startswith('standfastctl.lab')])"
+    )
+    inventory = inventory_base.write(tmp_path)
+    done = subprocess.run(
+        [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=120,
+        env={**os.environ, "INVENTORY": str(inventory), "STANDFAST_PROJECT": str(tmp_path)},
+    )  # fmt: skip
+    assert done.stdout == "[]\n", done.stderr
