@@ -118,6 +118,8 @@ def begin(doing: str) -> Cluster:
     away = f", without {' '.join(sorted(found.without))}" if found.without else ""
     away += f", at {stages.named(found.stage)}" if found.securing else ""
     print(f"standfast: {doing} {found.name} ({shown}): {names}{away}", file=sys.stderr, flush=True)
+    for place, what in found.warnings.items():
+        print(f"standfast: warning: {shown}: {place}: {what}", file=sys.stderr, flush=True)
     try:
         if found.security and not (found.security.authority / f"{CLUSTER}.crt").exists():
             _without_authority(found, found.security.authority)
