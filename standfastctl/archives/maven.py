@@ -28,6 +28,10 @@ PAUSES = (1, 4)  # seconds before each retry
 _ELSEWHERE = f"or name another repository in {VARIABLE}"
 
 
+class _Refused(Exception):
+    """The repository answered with this HTTP status."""
+
+
 @dataclass(frozen=True)
 class Repository:
     """A remote repository, and how to reach it."""
@@ -50,8 +54,8 @@ class Repository:
         for pause in (*PAUSES, None):
             try:
                 return self._get(path, to)
-            except requests.HTTPError as error:
-                status = error.response.status_code
+            except _Refused as error:
+                (status,) = error.args
                 what = f"answered {status} for {path}: check the credentials and mirror"
                 transient = status == 429 or status >= 500
             except requests.exceptions.SSLError:
@@ -79,7 +83,8 @@ class Repository:
             timeout=SILENT_SECONDS,
             stream=True,
         ) as answer:
-            answer.raise_for_status()
+            if not answer.ok:
+                raise _Refused(answer.status_code)
             with to.open("wb") as file:
                 for chunk in answer.iter_content(1 << 14):
                     if time.monotonic() > deadline:

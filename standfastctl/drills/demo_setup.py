@@ -86,7 +86,7 @@ def deploy(screen: Screen, cluster: Cluster) -> None:
         done = deploys.followed(cluster.path, log, at)
         if done.code:
             raise Failed(f"the deploy: {_last_words(log)}")
-    if " is stale: " in done.text:
+    if "next: standfastctl roll" in done.text:
         with screen.doing("Making live what was staged: standfastctl roll"):
             rolled = fab.roll(cluster.path)
         if rolled.code:
