@@ -106,7 +106,7 @@ def page() -> str:
 
 def candidates(words: Sequence[str]) -> list[str]:
     """Return the completions of a command line. invoke's scripts do not say whether its last word
-    is finished; the shell picks those that fit, and offers files if none does.
+    is finished; the shell picks those that fit. If none does, bash and zsh offer files.
     """
     name = next((word for word in words if word in COMMANDS), "")
     if words[-1:] == ["--inventory"]:
