@@ -47,3 +47,13 @@ standfastctl/cluster/settings/legal.py:
     - why: A number beyond its type would keep every broker from starting.
       text: fits = -most - 1 <= int(value) <= most
       becomes: fits = True
+
+standfastctl/cluster/plan/tolerated.py:
+  tests: [cluster/plan/test_tolerated]
+  without:
+    - why: A first deploy needs `security`.
+      text: return dict(cluster.warnings)
+      becomes: return {}
+    - why: No deploy introduces a setting that overrides `security`.
+      text: return _values(wanted, setting) <= _values(there, setting)
+      becomes: return True
