@@ -82,8 +82,8 @@ def _inspected(server: Server, service: str) -> Layout:
     """
     servers.provide(service, server.archive)
     if server.archive.parent == OUT and not server.archive.exists():
-        ours = servers.place(service).relative_to(PROJECT)
-        what = f"no such archive: this release builds {ours}; name that as {service}.archive"
+        built = servers.place(service).relative_to(PROJECT)
+        what = f"no such archive: this release builds {built}; name that as {service}.archive"
         raise BuildError(str(server.archive), what)
     if wanted := server.checksum:
         kind = "sha256" if len(wanted) == 64 else "sha512"
