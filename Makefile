@@ -60,8 +60,10 @@ preflight deploy verify demo: export STANDFAST_PROJECT := $(CURDIR)
 preflight: .venv/.whole ## are the machines of INVENTORY fit to be deployed on? changes nothing there
 	@$(VENV)standfastctl preflight
 
+# Without a terminal pyinfra asks, which takes its answer from a pipe: `echo | make deploy`.
 deploy: .venv/.whole ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
-	@$(VENV)standfastctl deploy
+	@if [ -t 0 ] || [ "$(INVENTORY)" = inventory/lab.yml ]; then $(VENV)standfastctl deploy; \
+	  else $(VENV)pyinfra inventory/hosts.py deploy.py; fi
 
 verify: .venv/.whole ## check everything on INVENTORY; safe on production at any time; WITHOUT= likewise
 	@$(VENV)standfastctl verify
