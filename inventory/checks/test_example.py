@@ -1,4 +1,4 @@
-"""An example of your own checks: `make verify` runs every test_*.py in this folder on every host.
+"""An example of your own checks: `standfastctl verify` runs each test_*.py here on every host.
 
 `host` is testinfra's (https://testinfra.readthedocs.io), as root.
 """
