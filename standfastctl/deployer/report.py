@@ -68,7 +68,7 @@ def proposal(state: State, stale: Sequence[Step]) -> str:
     lines = list(_by_hosts(state, lambda operation: operation.will_change))
     if not lines:
         return ""
-    later = [line for step in stale for line in (_staged(step), *_changes(step))]
+    later = [line for step in stale for line in (*_staged([step]), *_changes(step))]
     return "\n".join(
         ["This deploy would change:", *lines, *(["A roll then applies:", *later] if later else [])]
     )
@@ -81,7 +81,7 @@ def summary(cluster: Cluster, state: State, stale: Sequence[Step], seconds: floa
     if not changed:
         lines = [f"Nothing to change on {cluster.name} ({seconds:.0f} s)."]
     if stale:
-        lines += ["Staged, not live yet:", *map(_staged, stale)]
+        lines += ["Staged, not live yet:", *_staged(stale)]
         lines.append(f"next: {project.command('roll')}")
     elif changed:
         lines.append(f"next: {project.command('verify')}")
@@ -113,10 +113,14 @@ def _by_hosts(state: State, changes: Callable[[OperationMeta], bool]) -> Iterato
         yield textwrap.fill(text, WIDTH, initial_indent="  ", subsequent_indent="      ")
 
 
-def _staged(step: Step) -> str:
+def _staged(stale: Sequence[Step]) -> list[str]:
+    """Return a line for each unit and what it needs, with all of its hosts."""
     how = {"restart": "needs a restart", "confirm": "needs a health check"}
-    need = "is down" if step.down else how.get(step.kind, "needs no restart")
-    return f"  {' '.join(step.hosts)}: {step.unit} {need}"
+    hosts: dict[str, list[str]] = {}
+    for step in stale:
+        need = "is down" if step.down else how.get(step.kind, "needs no restart")
+        hosts.setdefault(f"{step.unit} {need}", []).extend(step.hosts)
+    return [f"  {' '.join(names)}: {text}" for text, names in hosts.items()]
 
 
 def _changes(step: Step) -> list[str]:
