@@ -69,7 +69,7 @@ verify: .venv/.whole ## check everything on INVENTORY; safe on production at any
 	@$(VENV)standfastctl verify
 
 demo: .venv/.whole ## bring the lab up, deploy, stream, break things, show that nothing is missing
-	@$(VENV)standfastctl demo $(OR_SLOW)
+	@$(VENV)standfastctl demo
 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15

@@ -146,8 +146,8 @@ def load(cluster: Cluster) -> Authority:
 def missing(folder: Path) -> str:
     """The sentence on a folder that holds no authority."""
     return (
-        f"{folder} holds no authority. The first deploy makes one; for a cluster that runs, "
-        "restore the folder, or else: standfastctl authority --lost"
+        f"the first deploy creates the authority in {folder}. If this cluster runs already, "
+        "restore that folder, or else: standfastctl authority --lost"
     )
 
 

@@ -42,7 +42,7 @@ def folder(here: Path) -> Path:
 def restart_in(root: Path, arguments: list[str]) -> None:
     """Replace this process by a demo on the project `root`: PROJECT is bound at import."""
     chosen = {project.INVENTORY: str(root / FILES[0]), project.PROJECT: str(root)}
-    command = [sys.executable, "-m", "standfastctl.drills.demo", *arguments]
+    command = [sys.executable, "-P", "-m", "standfastctl", "demo", *arguments]
     os.execve(sys.executable, command, os.environ | chosen)
 
 
