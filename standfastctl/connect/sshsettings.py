@@ -19,6 +19,7 @@ from standfastctl.cluster.model import Cluster, Machine, Ssh
 from standfastctl.errors import RefusedError, ToolError
 
 SECONDS = 10  # for one answer of ssh
+LONGEST_SOCKET = 90  # a socket's path has 107 bytes at most, and ssh adds 17 while it binds
 DEFAULTS = ("~/.ssh/config", "/etc/ssh/ssh_config")
 PUBLIC_KEYS = "cat /etc/ssh/ssh_host_*_key.pub"
 Options = Mapping[str, Sequence[str]]  # an option of ssh_config, in lower case, and its values
@@ -41,7 +42,7 @@ def write(cluster: Cluster, folder: Path) -> Files:
     sentence, where ssh cannot read what the inventory names.
     """
     files = Files(folder / "openssh", folder / "plain", folder / "known_hosts")
-    files.openssh.write_text(_for_openssh(cluster.ssh, cluster.machines))
+    files.openssh.write_text(_for_openssh(cluster.ssh, cluster.machines, folder))
 
     def read(name: str) -> tuple[str, str]:
         options = _options(files.openssh, name)
@@ -54,7 +55,7 @@ def write(cluster: Cluster, folder: Path) -> Files:
     return files
 
 
-def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine]) -> str:
+def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine], folder: Path) -> str:
     """The first value of an option holds: the inventory's, then what the user's file has for the
     machine's name, then what it has for the address.
     """
@@ -69,8 +70,12 @@ def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine]) -> str:
     lines += ["CanonicalizeHostname yes", "Host *", "BatchMode yes", "StrictHostKeyChecking yes"]
     lines += ["ServerAliveInterval 2", "ServerAliveCountMax 4"]
     lines += [f'Include "{path}"' for path in ([ssh.config] if ssh.config else DEFAULTS)]
-    for name, machine in machines.items():
+    for number, (name, machine) in enumerate(machines.items()):
         lines += [f"Host {name}", f"HostName {machine.address}"]
+        # testinfra shares a connection only if this is set. Without it each command pays for a
+        # login, and from far away a clock cannot be read within half a second.
+        if len(socket := str(folder / str(number))) <= LONGEST_SOCKET:
+            lines.append('ControlPath "{}"'.format(socket.replace("%", "%%")))
     return "\n".join(lines) + "\n"
 
 

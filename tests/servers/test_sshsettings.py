@@ -75,6 +75,12 @@ def test_testinfra_reaches(lab: Lab, name: str) -> None:
     assert ("jump" in lab.machines["kafka1"].heard) == (name == "kafka2")
 
 
+def test_testinfra_logs_in_once_where_the_users_config_shares_no_connection(lab):
+    for _ in range(2):
+        machines.run(lab.cluster, lab.cluster.hosts["kafka2"], "true")
+    assert lab.machines["kafka1"].heard.count("jump") == 1
+
+
 def pyinfra(*words: str) -> subprocess.CompletedProcess[str]:
     """pyinfra on the inventory, as `make deploy` runs it, with nobody at the keyboard."""
     return subprocess.run(
