@@ -1,7 +1,7 @@
 """Record a release for test_releases.py: `.venv/bin/python tests/unit/releases/record.py COMMIT`.
 
-Writes COMMIT.txt, the release's commands and names, and COMMIT.tar.gz, which holds its inventories,
-its example programs and files that its own code wrote. The keys in there are made for the
+Writes the folder COMMIT: the release's commands and names (surface.txt), its inventories, its
+example programs and files that its own code wrote. The keys in there are made for the
 occasion, and nothing trusts them. No test looks at their certificates' dates.
 """
 
@@ -10,9 +10,9 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 from dataclasses import fields
 from importlib import import_module
@@ -43,20 +43,17 @@ def write(commit):
 
     root, kept = Path.cwd(), Path("kept")
     kept.mkdir()
-    (HERE / f"{commit}.txt").write_text("".join(f"{line}\n" for line in surface(root)))
+    to = HERE / commit
+    shutil.rmtree(to, ignore_errors=True)
+    to.mkdir()
+    (to / "surface.txt").write_text("".join(f"{line}\n" for line in surface(root)))
     examples = re.findall(r"```python\n(.*?)```", Path("README.md").read_text(), re.DOTALL)
     (kept / "producer.py").write_text(next(one for one in examples if "Feed(" in one))
     _stream(kept)
     _control_node(root, kept)
     Path("inventory/hosts.py").unlink()
-
-    def plain(member):
-        member.uid, member.gid, member.uname, member.gname, member.mtime = 0, 0, "", "", 0
-        return None if "__pycache__" in member.name else member
-
-    with tarfile.open(HERE / f"{commit}.tar.gz", "w:gz") as tar:
-        for path in ("inventory", "build/lab", "kept"):
-            tar.add(path, filter=plain)
+    for path in map(Path, ("inventory", "build/lab", "kept")):
+        shutil.copytree(path, to / path.name, ignore=shutil.ignore_patterns("__pycache__"))
 
 
 def _module(*names):

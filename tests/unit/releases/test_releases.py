@@ -6,10 +6,10 @@ import json
 import os
 import re
 import runpy
+import shutil
 import sqlite3
 import subprocess
 import sys
-import tarfile
 from contextlib import closing
 from dataclasses import replace
 from functools import cache
@@ -47,7 +47,7 @@ from tests.unit.ssh_base import Machine, acting_on, make_key
 from tests.unit.verify_base import ARTIFACTS, machine, set_seen
 
 HERE = Path(__file__).parent
-RELEASES = sorted(path.stem for path in HERE.glob("*.txt"))
+RELEASES = sorted(path.parent.name for path in HERE.glob("*/surface.txt"))
 REPLACED = {"python -m dist --python="}  # by SUITE: an upgrade step in CHANGELOG.md
 every = pytest.mark.parametrize("release", RELEASES, indirect=True)
 # The first release had no backups, no authority and no checks of a user's own.
@@ -56,11 +56,11 @@ later = pytest.mark.parametrize("release", sorted({*RELEASES} - {"11328ce"}), in
 
 @pytest.fixture
 def release(request, tmp_path, monkeypatch):
-    """A release's files, unpacked; those that its code wrote are in the working directory."""
+    """A release's files, copied; those that its code wrote are in the working directory."""
     root = tmp_path / request.param
-    with tarfile.open(HERE / f"{request.param}.tar.gz") as tar:
-        tar.extraction_filter = getattr(tarfile, "data_filter", None)
-        tar.extractall(root)
+    shutil.copytree(HERE / request.param, root)
+    (root / "build").mkdir()
+    (root / "lab").rename(root / "build/lab")
     monkeypatch.chdir(root / "kept")
     monkeypatch.setattr(sender, "topic_limit", lambda *_: None)  # the mock has no topic settings
     return root
@@ -92,7 +92,7 @@ def todays():
 
 @pytest.mark.parametrize("commit", RELEASES)
 def test_its_commands_options_and_names_exist(commit):
-    lines = (HERE / f"{commit}.txt").read_text().splitlines()
+    lines = (HERE / commit / "surface.txt").read_text().splitlines()
     assert [line for line in lines if line not in todays() | REPLACED] == []
     own = {
         line
