@@ -36,7 +36,7 @@ roles/consent.py:
       becomes: '""'
 
 standfastctl/cluster/settings/legal.py:
-  tests: [cluster/plan/test_consent]
+  tests: [cluster/plan/test_consent, cluster/plan/test_tolerated]
   without:
     - why: A listener's prefix does not override security.
       text: base = unprefixed(kind, name)

@@ -10,8 +10,8 @@ consumers/standfast/servers/deregister.py:
       text: transaction.delete(path, version)
       becomes: transaction.delete(path, -1)
     - why: A deletion that ZooKeeper refused is not called done.
-      text: if refused
-      becomes: if False
+      text: if isinstance(result, Exception)]
+      becomes: if False]
     - why: Where one server does not serve the next one is asked.
       text: |-
         seen = f"{server} does not serve"
