@@ -61,7 +61,7 @@ preflight: .venv/.whole ## are the machines of INVENTORY fit to be deployed on? 
 	@$(VENV)standfastctl preflight
 
 # Without a terminal pyinfra asks, which takes its answer from a pipe: `echo | make deploy`.
-deploy: .venv/.whole ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
+deploy: dist ## install and configure everything on INVENTORY (default: the lab); WITHOUT=kafka2, if it is down
 	@if [ -t 0 ] || [ "$(INVENTORY)" = inventory/lab.yml ]; then $(VENV)standfastctl deploy; \
 	  else $(VENV)pyinfra inventory/hosts.py deploy.py; fi
 

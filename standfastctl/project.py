@@ -35,6 +35,13 @@ def named() -> str:
     return inventory and min(os.path.relpath(inventory), inventory, key=len)
 
 
+def is_another(named: str) -> bool:
+    """Whether a command without --inventory would act on another inventory than `named`."""
+    with suppress(CommandError):
+        return Path(named).resolve() != Path(os.environ.get(INVENTORY) or default()).resolve()
+    return False
+
+
 def command(name: str, *options: str) -> str:
     """Return the command line of a hint: on the same inventory, and without the same machines."""
     same = {"inventory": named(), "without": os.environ.get("WITHOUT", "")}

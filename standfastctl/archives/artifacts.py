@@ -23,14 +23,15 @@ from standfastctl.paths import PROJECT
 KEPT = 12  # hexadecimal digits of a SHA-256 in a folder's name
 
 
-def artifacts(cluster: Cluster) -> Artifacts:
+def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
     """What the cluster's hosts hold. Raises BuildError where an archive is missing, or is none.
+    Without `build` nothing is downloaded or waited for.
 
     The folder of a host's Python libraries is named after their sources, not after their bytes. The
     bytes differ from one release of Debian to the next, and the same unit must serve on each.
     """
-    kafka = _inspected(cluster.kafka, "kafka")
-    zookeeper = _inspected(cluster.zookeeper, "zookeeper")
+    kafka = _inspected(cluster.kafka, "kafka", build)
+    zookeeper = _inspected(cluster.zookeeper, "zookeeper", build)
     protocol = cluster.kafka.settings.get(PROTOCOL, "")
     if protocol and is_older(newest(kafka.version), protocol):
         what = f"is {protocol}, and Kafka {kafka.version} does not know that: leave it out"
@@ -76,12 +77,15 @@ def crypto_archive(machine: str) -> Path:
     return crypto_place(machine)
 
 
-def _inspected(server: Server, service: str) -> Layout:
+def _inspected(server: Server, service: str, build: bool) -> Layout:
     """The layout of a server's archive, once it has the checksum that the inventory gives it. The
     machines check what arrives there.
     """
-    servers.provide(service, server.archive)
+    if build:
+        servers.provide(service, server.archive)
     if server.archive.parent == OUT and not server.archive.exists():
+        if not build:
+            raise BuildError(str(server.archive), "is not built yet: standfastctl plan builds it")
         built = servers.place(service).relative_to(PROJECT)
         what = f"no such archive: this release builds {built}; name that as {service}.archive"
         raise BuildError(str(server.archive), what)

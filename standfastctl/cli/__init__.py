@@ -7,6 +7,7 @@ It uses Fabric's parser, but not its program `fab`, whose options (-H, -i) and c
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Sequence
 
@@ -43,10 +44,16 @@ def _run(words: Sequence[str]) -> None:
     except ParseError as error:
         die(str(error), code=2)
     command = COMMANDS[str(asked.name)]
-    inventory = inventory or os.environ.get(project.INVENTORY, "")
+    option, inventory = inventory, inventory or os.environ.get(project.INVENTORY, "")
+    other = option and project.is_another(option)
     try:
         if inventory or command.needs_inventory:
             project.choose(inventory)
     except CommandError as error:
-        die(str(error), code=2)
-    command.task(Context(), **asked.as_kwargs)
+        die(str(error), code=1 if asked.name == "plan" else 2)  # plan's 2 means changes
+    try:
+        command.task(Context(), **asked.as_kwargs)
+    finally:
+        if other:
+            same = f"--inventory={shlex.quote(option)}"
+            print(f"standfast: add {same} to any command suggested above", file=sys.stderr)

@@ -22,11 +22,11 @@ WIDE = 120  # columns, where there is no terminal
 T = TypeVar("T")
 
 
-def render(cluster: Cluster) -> dict[str, list[FileSet]]:
+def render(cluster: Cluster, build: bool = True) -> dict[str, list[FileSet]]:
     """Render the sets of every host and witness that is not down for days. Raises BuildError or
-    OSError if an archive or a password file is missing.
+    OSError if an archive or a password file is missing. `build` is that of `artifacts`.
     """
-    archives = artifacts(cluster)
+    archives = artifacts(cluster, build)
     return {n: file_sets(cluster, v, archives) for n, v in cluster.present.items()}
 
 

@@ -42,7 +42,7 @@ def main(which: str) -> int:
         known = {i.name for node in cluster.managed.values() for i in of_machine(cluster, node)}
         connect.die(f"renew {which}: no such identity{no_such(which, sorted(known))}", code=2)
     with (
-        ending("renew", f"standfastctl renew {which}".strip()),
+        ending("renew", f"standfastctl renew --identity={which}"),
         lock.Lock(cluster, cluster.present, "a renewal") as held,
     ):
         return _renew(cluster, here, there, held)

@@ -85,7 +85,7 @@ def rendered(cluster: Cluster) -> tuple[Sets, str]:
     each host's units, and the error's sentence.
     """
     try:
-        return tasks.render(cluster), ""
+        return tasks.render(cluster, build=False), ""  # in an outage no download may delay it
     except (BuildError, OSError) as error:
         bare = {
             name: [

@@ -8,12 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from standfastctl.archives import servers
 from standfastctl.archives.archive import Member, write
 from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
 from standfastctl.archives.servers import link_superseded
 from standfastctl.cluster.files.render import Artifacts
 from standfastctl.cluster.settings.protocol import PROTOCOL
+from standfastctl.tasks.status import status
 from tests.unit.verify_base import lab
 
 
@@ -85,3 +87,11 @@ def test_a_checksum_of_an_archive_that_was_built_anew_names_a_remedy_that_works(
     monkeypatch.setattr("standfastctl.archives.artifacts.OUT", tmp_path)
     with pytest.raises(BuildError, match=r"jars\.lock pins: remove this key"):
         of(tmp_path, "3.9.2", "3.9", "0" * 64)
+
+
+def test_status_builds_no_archive(monkeypatch):
+    monkeypatch.setattr(servers, "provide", lambda *_: pytest.fail("it would wait for a download"))
+    cluster = lab()
+    missing = replace(cluster.kafka, archive=servers.OUT / "kafka-0.0.0.tar")
+    _, why = status.rendered(replace(cluster, kafka=missing))
+    assert why.endswith("standfastctl plan builds it")

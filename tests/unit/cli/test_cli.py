@@ -62,7 +62,10 @@ def test_the_only_inventory_is_found_from_a_subfolder(run, tmp_path, monkeypatch
 def test_the_option_wins_over_the_variable_and_names_the_project(line, run, tmp_path):
     os.environ["INVENTORY"] = "other.yml"
     named, folder = tmp_path / "x/inventory/b.yml", tmp_path / "x"
-    assert run(line.format(named)) == (0, f"{named} {folder} - {folder}\n")
+    code, said = run(line.format(named))
+    given, reminder = said.splitlines()
+    assert (code, given) == (0, f"{named} {folder} - {folder}")
+    assert reminder.startswith("standfast: add --inventory="), "a pasted hint would hit other.yml"
 
 
 def test_an_inventory_elsewhere_has_its_own_folder_as_the_project(run, tmp_path):
@@ -71,10 +74,11 @@ def test_an_inventory_elsewhere_has_its_own_folder_as_the_project(run, tmp_path)
 
 
 def test_no_inventory_and_several_are_wrong_usage(run, tmp_path):
-    code, said = run("plan")
+    assert run("plan")[0] == 1, "2 would say that there are changes"
+    code, said = run("status")
     assert code == 2 and "standfastctl init DIR" in said
     touch(tmp_path, "inventory/lab.yml", "inventory/b.yaml")
-    code, said = run("plan")
+    code, said = run("status")
     assert code == 2 and "--inventory inventory/lab.yml" in said and "inventory/b.yaml" in said
     touch(tmp_path, "deploy.py")  # a checkout
     assert run("plan")[1].startswith(f"{tmp_path}/inventory/lab.yml ")

@@ -101,7 +101,7 @@ sections:
         reason: >-
           The questions that a voter answers on its client port: alive, in which role, with which
           figures, with which voters. None of them changes anything.
-        safe: {with: [ruok, srvr, mntr, conf], why: "the probes, the gates and fab status ask these; unanswered, a voter counts as hung"}
+        safe: {with: [ruok, srvr, mntr, conf], why: "the probes, the gates and standfastctl status ask these; unanswered, a voter counts as hung"}
 
   - title: Who may connect
     settings:

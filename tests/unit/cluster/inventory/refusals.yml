@@ -430,7 +430,7 @@ unsafe:
   - over: 'zookeeper: {settings: {maxClientCnxns: 1}}'
     says: 'zookeeper.settings.maxClientCnxns: must be 20 to 100000 or 0, is 1: so many connections one address may have: brokers, probes and guardians share a host''s'
   - over: 'zookeeper: {settings: {4lw.commands.whitelist: ''ruok,mntr,conf''}}'
-    says: 'zookeeper.settings.4lw.commands.whitelist: must have srvr, is ruok,mntr,conf: the probes, the gates and fab status ask these; unanswered, a voter counts as hung'
+    says: 'zookeeper.settings.4lw.commands.whitelist: must have srvr, is ruok,mntr,conf: the probes, the gates and standfastctl status ask these; unanswered, a voter counts as hung'
   - over: 'consumers: {collector: {settings: {isolation.level: read_uncommitted}}}'
     says: 'consumers.collector.settings.isolation.level: must be read_committed, is read_uncommitted: records of a transaction that was taken back would be stored'
   - over: 'consumers: {collector: {settings: {partition.assignment.strategy: cooperative-sticky}}}'
