@@ -37,6 +37,7 @@ T = TypeVar("T")
 # The environment variable that names the folder with this program's identity; "" means none. The
 # default is the folder named after the user who runs the program.
 IDENTITY = "STANDFAST_IDENTITY"
+LARGEST_RESPONSE = 110_000_000  # bytes
 IDENTITIES = Path("/etc/standfast/identity")
 OWN, SERVERS = "identity.pem", "ca.crt"  # key and certificate; the servers' certificate authority
 SECURING = Path("/etc/standfast/base/current/securing.toml")  # is there while `fab secure` lasts
@@ -132,7 +133,11 @@ def consumer(settings: Mapping[str, str], bootstrap: Sequence[str], **more: Any)
     """A consumer; needs group_id. `more` are further settings, with _ in place of the dots."""
     from confluent_kafka import Consumer
 
-    return _made(Consumer, settings, bootstrap, more)
+    # librdkafka refuses a response over 100 MB, or over a larger fetch.max.bytes. A topic may
+    # take a record of 100 MiB.
+    fetched = str(more.get("fetch_max_bytes", settings.get("fetch.max.bytes", "")))
+    most = max(LARGEST_RESPONSE, int(fetched) + 512 if fetched.isdecimal() else 0)
+    return _made(Consumer, {"receive.message.max.bytes": str(most), **settings}, bootstrap, more)
 
 
 def reader(

@@ -20,8 +20,11 @@ standfastctl/cluster/recovery/tree.py:
       text: copy.epoch if copy.epoch >= 0 else copy.noted
       becomes: copy.epoch
     - why: A damaged copy does not lead while a whole one is there.
-      text: '{n: copy for n, copy in there.items() if not copy.fault} or there'
-      becomes: there
+      text: '{n: copy for n, copy in kept.items() if not copy.fault} or kept'
+      becomes: kept
+    - why: Only a replica is in sync.
+      text: if n in replicas}
+      becomes: "}"
     - why: Two leaders never have the same epoch.
       text: max(copy.epoch, copy.noted) for copy
       becomes: copy.epoch for copy
@@ -80,6 +83,9 @@ standfastctl/tasks/backup/restore_checks.py:
 standfastctl/tasks/backup/restore.py:
   tests: [tasks/backup/test_restore]
   without:
+    - why: What may be lost is named, with --yes too.
+      text: "if made.doubtful:"
+      becomes: "if False:"
     - why: The brokers may start only once all of the tree is there.
       text: 'tree.write(servers, {"/consumers": "", **nodes}, owner)'
       becomes: pass

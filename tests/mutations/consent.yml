@@ -25,8 +25,11 @@ standfastctl/cluster/plan/consent.py:
       text: elif port in closing
       becomes: elif False
     - why: A restore does not leave a deployed broker's disk unread.
-      text: ", *unread)"
+      text: ", *_dropped(cluster, before, why))"
       becomes: ",)"
+    - why: A broker is not dropped without consent while Kafka cannot be asked.
+      text: UNASKED) if topics is None
+      becomes: UNASKED) if False
 
 roles/consent.py:
   tests: [cluster/plan/test_consent]

@@ -62,3 +62,10 @@ consumers/standfast/alert/decide.py:
     - why: Text that a user's script prints cannot raise or end one of Standfast's alarms.
       text: (script and RESERVED.fullmatch(found[2]))
       becomes: "False"
+
+consumers/standfast/deadlines.py:
+  tests: [standfast/test_deadlines]
+  without:
+    - why: A machine that is far away is not taken for dead.
+      text: seconds + trips * round_trip()
+      becomes: seconds

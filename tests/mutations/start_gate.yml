@@ -70,6 +70,9 @@ consumers/standfast/gate/decide.py:
 consumers/standfast/on_disk/copies.py:
   tests: [standfast/on_disk/test_copies]
   without:
+    - why: A damaged checkpoint of high watermarks does not excuse a short log.
+      text: if self._high else recovered
+      becomes: ""
     - why: The segments that Kafka's recovery would read are read, not the last one alone.
       text: read = everything or last or (follows is not None and follows > recovered)
       becomes: read = everything or last

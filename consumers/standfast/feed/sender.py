@@ -120,8 +120,8 @@ class Sender:
         if self._limit is None:
             why = f"max.message.bytes of {self.topic} cannot be read"
             remedy = (
-                "grant DescribeConfigs (standfastctl deploy), "
-                "or set the producer's message.max.bytes"
+                "grant DescribeConfigs (standfastctl deploy), send it again once the brokers "
+                "answer, or set the producer's message.max.bytes"
             )
             raise Unsendable(f"Message size too large: over {self._sure}, and {why}; {remedy}")
         if size > self._limit:

@@ -96,7 +96,9 @@ class Data:
         if not found:
             what = "is not there" if not folder.is_dir() else "holds no segment"
             return None if self._new(partition) else Fault(partition, f"its directory {what}")
-        recovered, high = self._flushed.get(partition, 0), self._high.get(partition, 0)
+        recovered = self._flushed.get(partition, 0)
+        # Without the high watermarks, all that was flushed counts as acknowledged.
+        high = self._high.get(partition, 0) if self._high else recovered
         own = small_files.damaged(folder)
         everything = everything or bool(own)
         bases = [int(path.stem) for path in found]

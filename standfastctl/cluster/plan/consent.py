@@ -72,6 +72,7 @@ LOSSES = (
     ),
 )  # fmt: skip
 OFFSETS = Loss("offsets.retention.minutes", _lower, "Kafka deletes idle groups' offsets sooner")
+UNASKED = "Kafka could not be asked whether it still holds replicas"
 
 
 def needed(
@@ -93,6 +94,7 @@ def needed(
         *of_topics(cluster, machines, changes),
         *_of_defaults(cluster, machines),
         *_of_brokers(before, changes),
+        *(_dropped(cluster, before, UNASKED) if topics is None else ()),
         *_of_peers(cluster, sets, machines, before, securing),
     )
     return folded(dict.fromkeys(found))
@@ -113,11 +115,7 @@ def of_restore(
         for key, new in topic_values(cluster, cluster.topics[name]).items()
     ]
     why = "its disk would not be read, and records that only it has would be lost"
-    unread = (
-        Refusal((), f"broker {n}", "deployed", "not in the inventory", why, STALE, f"broker:{n}")
-        for n in sorted(before.broker_ids - {host.broker_id for host in cluster.hosts.values()})
-    )
-    return list(dict.fromkeys((*of_topics(cluster, {}, changes), *unread)))
+    return list(dict.fromkeys((*of_topics(cluster, {}, changes), *_dropped(cluster, before, why))))
 
 
 # --- records ---
@@ -183,6 +181,14 @@ def _refusal(
 
 
 # --- peers ---
+
+
+def _dropped(cluster: Cluster, before: Deployed, why: str) -> Iterator[Refusal]:
+    """Yield the brokers that the hosts have on record, and the inventory lacks."""
+    for n in sorted(before.broker_ids - {host.broker_id for host in cluster.hosts.values()}):
+        yield Refusal(
+            (), f"broker {n}", "deployed", "not in the inventory", why, STALE, f"broker:{n}"
+        )
 
 
 def _of_brokers(before: Deployed, changes: Topics) -> Iterator[Refusal]:

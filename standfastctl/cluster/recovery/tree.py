@@ -166,7 +166,8 @@ def _state(there: Mapping[int, Copy], replicas: Sequence[int]) -> Nodes:
     """Return a partition's state node: the most complete intact replicas are in sync. If none is
     intact, the start gate holds the best one until `fab rescue` decides.
     """
-    pool = {n: copy for n, copy in there.items() if not copy.fault} or there
+    kept = {n: copy for n, copy in there.items() if n in replicas}
+    pool = {n: copy for n, copy in kept.items() if not copy.fault} or kept
     best = max(map(_rank, pool.values()), default=None)
     in_sync = [n for n, copy in sorted(pool.items()) if _rank(copy) == best] or list(replicas)
     # Use a new epoch: a later leader's records must not look like an earlier leader's.

@@ -96,8 +96,7 @@ def _restore(
     made = restored(before, copies, settings, replication, time.time())
     show(console, made)
     if made.doubtful and not yes:
-        question = f"What only a missing copy had is gone: {places(made.doubtful)}. Go on?"
-        if not tasks.agreed("restore", question):
+        if not tasks.agreed("restore", "Go on?"):
             connect.die("restore: the brokers are stopped, and nothing else was changed")
         serving, number = check(cluster, before, again)
     _mark_empty_brokers(cluster, number)
@@ -129,9 +128,11 @@ def _copies(cluster: Cluster) -> dict[int, dict[str, Copy]]:
 
 
 def show(console: Console, made: Tree) -> None:
-    """Print what is restored, and the topics with unknown settings or without data."""
+    """Print what is restored, what may be lost, and the topics with unknown settings or no data."""
     states = [path for path in made.nodes if path.endswith("/state")]
     console.print(f"{len(states)} partitions are on the disks; the most complete copies lead")
+    if made.doubtful:
+        console.print(f"What only a missing copy had is gone: {places(made.doubtful)}", style="red")
     if made.unknown:
         console.print(f"kept for ever, since nobody knows their settings: {listed(made.unknown)}")
     if made.left_out:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 
 from standfast import clients
+from standfast.records import LARGEST_RECORD
 
 HOUR = 3600.0
 
@@ -24,3 +25,10 @@ def test_a_steadfast_client_does_not_wait_a_session_for_a_dead_voter() -> None:
         with connection:
             assert connection.recv(4), "it asks for a session"
     client.stop()
+
+
+def test_a_consumer_can_receive_the_largest_record_and_keeps_a_larger_fetch(monkeypatch):
+    monkeypatch.setattr(clients, "_made", lambda _, settings, *more: settings)
+    assert int(clients.consumer({}, [])["receive.message.max.bytes"]) > LARGEST_RECORD + 512
+    large = clients.consumer({"fetch.max.bytes": "200000000"}, [])
+    assert large["receive.message.max.bytes"] == "200000512"

@@ -74,8 +74,9 @@ def test_a_broker_is_dropped_only_when_dead_and_drained():
         LAB.hosts["kafka1"], name="kafka4", address="198.18.0.16", broker_id=4, zookeeper_id=0
     )
     four = replace(LAB, hosts={**LAB.hosts, "kafka4": host})
-    assert names(four, LAB, (host.address, 2181)) == {"peer:198.18.0.16"}
-    assert names(four, LAB, (host.address, 9092)) == set()
+    assert names(four, LAB, (host.address, 2181), live=[]) == {"peer:198.18.0.16"}
+    assert names(four, LAB, (host.address, 9092), live=[]) == set()
+    assert names(four, LAB, live=None) == {"broker:4"}, "Kafka could not be asked"
     held = topics.unlisted_brokers(
         topics.Desired((), (1, 2, 3), ()), {"t": topics.Actual(((1, 4),), {})}
     )

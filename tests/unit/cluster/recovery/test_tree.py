@@ -47,6 +47,7 @@ def planned(*replicas: int, **settings: str) -> dict[str, Any]:
     ("copies", "in_sync"),
     [
         ((COPY, COPY, COPY), [1, 2, 3]),
+        ((COPY, COPY, COPY, COPY), [1, 2, 3]),  # a folder that a move left is no replica
         ((replace(COPY, end=90), COPY, COPY), [2, 3]),
         # A longer log of an older leader holds what nobody acknowledged.
         ((replace(COPY, epoch=2, noted=2, end=120), COPY, replace(COPY, end=99)), [2]),

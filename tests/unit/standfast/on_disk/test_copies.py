@@ -332,3 +332,11 @@ def test_a_broker_says_of_all_its_copies_which_leaders_they_knew(
         "topic_id": "an-id-of-22-characters",
     }  # fmt: skip
     assert (found["trades-0"]["end"], found["trades-0"]["noted"]) == (150, -1)
+
+
+def test_a_short_log_is_no_better_for_a_damaged_high_watermark_checkpoint(folder):
+    checkpoints(folder, high=1000, recovery=1000)
+    (folder / "replication-offset-checkpoint").write_bytes(bytes(40))
+    found = found_in(folder, "trades-0")
+    assert "acknowledged up to 1000" in found.why
+    assert not found.intact

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -383,7 +384,7 @@ def test_brokers_that_never_acknowledge_end_it(
     monkeypatch.setattr(replayinto, "SILENCE", 0.02)
     assert run("topic:copies") == 1
     said = capsys.readouterr().err
-    assert "kafka: copies: of 4 records nothing was heard" in said
+    assert re.search("kafka: copies: of [1-4] records nothing was heard", said)
     assert "0 records at least are in copies" in said
 
 

@@ -184,7 +184,9 @@ def test_what_only_a_damaged_copy_had_is_given_up_by_an_operator_alone(
     monkeypatch.setattr(restore.tasks, "agreed", lambda *_: False)
     assert "nothing else was changed" in refused(capsys)
     assert set(machines.done) == {"stop"}
-    restored(yes=True)
+    console = Console(file=io.StringIO())
+    assert restore._restore(LAB, console, BEFORE, True, AGAIN) == 0
+    assert "What only a missing copy had is gone: trades 0" in console.file.getvalue()
     assert "the cluster's id" in machines.done
 
 
