@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -68,13 +68,15 @@ def ground(cluster: Cluster, lab: Lab, deployed: object, tmp_path: Path) -> Iter
         yield it
 
 
-def anew(cluster: Cluster, inventory: Path) -> None:
-    """The lab with hosts that nothing was ever deployed on, as an inventory has them."""
+def anew(cluster: Cluster, inventory: Path, bare: Sequence[str] = ()) -> None:
+    """The lab with hosts that nothing was ever deployed on, as an inventory has them. `bare` is
+    that of Lab.up.
+    """
     assert cluster.lab
     lab = Lab.load(inventory)
     with outside():
         lab.down()
-        lab.up()
+        lab.up(bare=bare)
     enter(cluster.lab)
     connect.read_ssh_anew()  # new hosts have new keys
 

@@ -16,10 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from standfastctl import connect
 from standfastctl.drills.outside import outside
 from tests.drills.conftest import anew
-from tests.lab.conftest import everywhere
 from tests.unit.wheel_base import ROOT, copy_checkout
 
 pytestmark = pytest.mark.drill
@@ -107,10 +105,8 @@ def test_the_package_finds_nothing_to_do_after_a_deploy_from_the_checkout(user, 
 
 @pytest.fixture
 def bare(user, cluster, lab):
-    """Bare hosts that the user reaches by ~/.ssh/config. Afterwards they are bare again."""
-    listed = everywhere(cluster.nodes, lambda host: connect.run(cluster, host, "ls /etc"))
-    if any("standfast" in names.split() for names in listed.values()):
-        anew(cluster, cluster.path)
+    """New hosts with Python, which the user reaches by ~/.ssh/config. Afterwards they are bare."""
+    anew(cluster, cluster.path, bare=list(cluster.databases))
     ssh = user.home / ".ssh"
     ssh.mkdir(0o700)
     for name in ("id_ed25519", "known_hosts"):
