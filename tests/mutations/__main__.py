@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from rich.console import Console
+from rich.markup import escape
 from rich.table import Table
 
 from tests.mutations.mechanisms import ROOT, Mechanism, load
@@ -68,7 +69,7 @@ def table(found: Sequence[tuple[Mechanism, str]]) -> Table:
         shown.add_column(title, overflow="fold", header_style="dim")
     for one, failed in sorted(found, key=lambda pair: (not pair[1], pair[0].file)):
         harmless = one.harmless and f"nothing changes: {one.harmless}"
-        shown.add_row(one.file, one.why, failed or harmless or "[red]no test[/red]")
+        shown.add_row(one.file, one.why, escape(failed or harmless) or "[red]no test[/red]")
     return shown
 
 
