@@ -48,7 +48,7 @@ def main() -> None:
     with ending("deploy"):
         ask = not (args.yes or connect.cluster().is_lab)
         if ask and not (sys.stdin and sys.stdin.isatty()):
-            die("deploy: it asks before it changes the cluster, and here is no terminal: --yes", 2)
+            die("deploy: there is no terminal to ask for confirmation: give --yes", 2)
         began = time.monotonic()
         state = _load(progress, ask, args.limit)
         try:

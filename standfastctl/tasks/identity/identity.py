@@ -40,7 +40,7 @@ def main(name: str, installed: bool = False) -> int:
         folder = signs.kept(application(cluster, name))
         look.enroll(cluster, look.ask_machines(cluster).machines)
     print(folder)
-    then = f"copy it to the application's machine, for that alone to read, and set {IDENTITY} to it"
+    then = f"copy {folder} to the application, readable by it alone, and set {IDENTITY} to it"
     print(f"standfast: {then}; then: standfastctl identity {name} --installed", file=sys.stderr)
     if not seen.machines:
         print("standfast: no machine answered: the authority was not checked", file=sys.stderr)
