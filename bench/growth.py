@@ -102,8 +102,8 @@ def grow(
         if what == "records" or measure("the deploy that makes them", site.deploy, 1):
             if " is stale" in site.said:
                 site.run("fab", "roll", "--yes")
-            if what == "records" or size <= FILLED:
-                sent = _fill(site, sent, size if what == "records" else sent + FEW)
+            more_records = FEW if size <= FILLED else 10  # an audit of an empty log ends with 1
+            sent = _fill(site, sent, size if what == "records" else sent + more_records)
             gate = shlex.join(["python3", "-c", GATE, site.cluster.zookeeper_connect])
             commands: dict[str, Callable[[], object]] = {
                 "a deploy that changes nothing": site.deploy,
