@@ -16,11 +16,10 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import StandfastError, UserError
-from standfast.feed import Feed, RecordRefused, sources
+from standfast.feed import Feed, RecordRefused, source_options
 from standfast.feed.figures import published
-from standfast.feed.ledger import read_head
 from standfast.feed.progress import Progress
-from standfast.ranges import Gather, Ranges
+from standfast.feed.source_options import BadRows
 from standfast.supervision import Stop
 
 if TYPE_CHECKING:
@@ -28,21 +27,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from standfast.feed.sources import Row
-
-SHOWN = 20  # bad rows that are reported one by one
+    from standfast.ranges import Ranges
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast feed`."""
     parser.add_argument("--bootstrap", required=True, metavar="HOST:PORT,…")
     parser.add_argument("--topic", required=True)
-    what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("--csv", metavar="FILE", help="a CSV with a header line; - is stdin")
-    what.add_argument("--json", metavar="FILE", dest="lines", help="JSON objects, one a line; -")
-    what.add_argument("--generate", type=int, metavar="N", help="N made-up trades; 0: no end")
-    parser.add_argument("--seed", type=int, default=1, help="of the generator (default 1)")
-    parser.add_argument("--key", metavar="COLUMN", help="its value is the record's key")
-    parser.add_argument("--event-time", metavar="COLUMN", help="milliseconds, or ISO 8601")
+    source_options.add_arguments(parser)
     parser.add_argument("--rate", type=float, default=0.0, help="records a second (default: all)")
     parser.add_argument("--seconds", type=float, help="stop after so long")
     parser.add_argument("--ledger", type=Path, help="keep here what was acknowledged")
@@ -66,14 +58,13 @@ def run(args: argparse.Namespace) -> int:
             raise UserError(f"--{name}", f"must be 0 or more, is {getattr(args, name)}")
     stop = Stop().install()
     with ExitStack() as stack:
-        rows = _rows(args, stack)
-        source = _source(args)
+        source = stack.enter_context(source_options.opened(args))
         feed = Feed(
             args.bootstrap.split(","),
             args.topic,
             ledger=args.ledger,
             name=args.name,
-            source=source,
+            source=source.label,
             resume=args.resume,
             settings=clients.read_properties(args.settings) if args.settings else None,
             accept_risk=args.accept_risk,
@@ -81,9 +72,7 @@ def run(args: argparse.Namespace) -> int:
             stop=stop.__bool__,
         )
         try:
-            if feed.ledger is not None:
-                name = args.csv or args.lines or source
-                rows = sources.unsent(rows, feed.ledger, name, stop.__bool__)
+            rows = source.rows(feed.ledger, stop.__bool__)
             feed.check()
         except StandfastError:
             feed.close(0)
@@ -93,7 +82,7 @@ def run(args: argparse.Namespace) -> int:
         if args.metrics:
             stack.enter_context(published(feed, args.metrics))
         progress = Progress(feed, args.progress, args.generate or None)
-        bad = Gather()
+        bad = BadRows()
         code = 0
         try:
             _send(feed, rows, args, stop, progress, bad)
@@ -103,26 +92,7 @@ def run(args: argparse.Namespace) -> int:
             code = error.exit_code
         missing = feed.close()
         progress.close()
-    return max(code, _report(feed, missing, bad.ranges(), bool(stop), args))
-
-
-def _rows(args: argparse.Namespace, stack: ExitStack) -> Iterator[Row]:
-    if args.generate is not None:
-        return sources.generated(args.seed, args.generate)
-    path = args.csv or args.lines
-    file = stack.enter_context(sources.opened(path))
-    read = sources.csv_rows if args.csv else sources.json_rows
-    return read(file, path, args.key, args.event_time)
-
-
-def _source(args: argparse.Namespace) -> str:
-    if args.generate is not None:
-        return f"generator seed={args.seed}"
-    if args.resume and args.ledger.is_file():
-        before = read_head(args.ledger)
-        if before.version == 1:
-            return sources.beginning(args.csv or args.lines, before.source)
-    return "rows"
+    return max(code, _report(feed, missing, bad, bool(stop), args))
 
 
 def _send(
@@ -131,10 +101,10 @@ def _send(
     args: argparse.Namespace,
     stop: Stop,
     progress: Progress,
-    bad: Gather,
+    bad: BadRows,
 ) -> None:
     """Send each row that is not acknowledged yet, at the rate asked for."""
-    began, shown = time.monotonic(), 0
+    began = time.monotonic()
     for row in rows:
         if stop or (args.seconds and time.monotonic() - began >= args.seconds):
             return
@@ -144,12 +114,7 @@ def _send(
         except RecordRefused as refused:
             row.problem = str(refused)
         if row.problem is not None:
-            shown += 1
-            if shown <= SHOWN:
-                more = "; further bad rows are only counted" if shown == SHOWN else ""
-                print(f"standfast: {row.problem}; it is not sent{more}", file=sys.stderr)
-            for number in range(row.sequence, row.sequence + row.lines):
-                bad.add(number)
+            bad.add(row)
         progress.show()
         if args.rate:
             # Against the schedule, not the last record: a pause is made up for.
@@ -159,9 +124,10 @@ def _send(
 
 
 def _report(
-    feed: Feed, missing: Ranges, bad: Ranges, stopped: bool, args: argparse.Namespace
+    feed: Feed, missing: Ranges, bad_rows: BadRows, stopped: bool, args: argparse.Namespace
 ) -> int:
     before = len(feed.done)
+    bad, bad_lines = bad_rows.sequences.ranges(), bad_rows.lines.ranges()
     summary: dict[str, object] = {
         "feed": feed.id,
         "topic": feed.topic,
@@ -172,6 +138,7 @@ def _report(
         "not_acknowledged_sequences": missing.pairs(),
         "bad_rows": len(bad),
         "bad_row_sequences": bad.pairs(),
+        "bad_row_lines": bad_lines.pairs(),
         "stopped": stopped,
         **feed.pauses.summary(),
     }
@@ -193,7 +160,7 @@ def _report(
         (missing - kept - refused, f"not acknowledged: sequences {{}}{again}"),
         (kept, f"acknowledged, but not noted in the ledger: sequences {{}}{again} a second time"),
         (refused, "refused by the brokers for good: sequences {}"),
-        (bad, "lines not sent, being bad rows: {}"),
+        (bad_lines, "lines not sent, being bad rows: {}"),
     ):
         if wrong:
             said = what.format(wrong.text())

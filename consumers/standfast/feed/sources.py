@@ -36,6 +36,7 @@ class Row:
     """A row to send. If it cannot be sent, `problem` names the line and says why.
 
     `lines`: how many lines of the file the row spans; only the first one's number is used.
+    `line` and `last_line`: where it stands in a CSV file; 0 where `sequence` is its line.
     """
 
     sequence: int
@@ -44,6 +45,8 @@ class Row:
     event_time: int | None = None
     problem: str | None = None
     lines: int = 1
+    line: int = 0
+    last_line: int = 0
 
 
 def generated(seed: int, number: int) -> Iterator[Row]:
@@ -88,6 +91,7 @@ def csv_rows(file: BinaryIO, name: str, key: str | None, event_time: str | None)
                 row.problem = f"{name}:{first}: {_said(error)}"
                 if reader.line_num > first:
                     row.problem += f"; by its quotes this row reaches to line {reader.line_num}"
+            row.line, row.last_line = first, reader.line_num
             row.lines = reader.line_num - first + 1
             yield row
 

@@ -335,7 +335,7 @@ def test_a_row_whose_quote_took_others_with_it_is_mended_and_all_of_them_are_sen
     assert (
         f"{source}:31: ',' expected after '\"'; by its quotes this row reaches to line 41" in said
     )
-    assert "11 lines not sent, being bad rows: 30-40" in said
+    assert "11 lines not sent, being bad rows: 31-41" in said
     source.write_text("\n".join(["id,px", *rows]) + "\n")
     assert main([*command, "--resume"]) == 0
     sent = [int(json.loads(value or b"")["id"]) for _, value in log(broker)]
@@ -359,11 +359,11 @@ def test_of_many_bad_rows_the_first_are_said_and_all_are_counted(
     broker: Kafka, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     rows = tmp_path / "in.json"
-    rows.write_text("[\n" + '"a row",\n' * 50 + "]\n")
+    rows.write_text('"a row"\n' * 52)
     command = ["feed", "--bootstrap", broker.bootstrap, "--topic", "trades", "--json", str(rows)]
     assert main([*command, "--no-progress"]) == 1
     said = capsys.readouterr().err
-    assert said.count("it is not sent") == feedcommand.SHOWN
+    assert said.count("it is not sent") == 20
     assert "52 lines not sent, being bad rows: 1-52" in said
 
 
