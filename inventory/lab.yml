@@ -1,4 +1,4 @@
-# The lab: three hosts, two witnesses and a database on this machine. `make lab-up` builds them.
+# The lab: three hosts, two witnesses, a database and a producer on this machine. `make lab-up` builds them.
 # docs/inventory.md explains every key.
 name: lab
 lab: standfast
@@ -29,6 +29,9 @@ databases:
 monitors:
   db1: {address: 198.18.0.21}
 
+producers:
+  app1: {address: 198.18.0.31, topics: [trades], spool: 1GB, listen: 127.0.0.1:8470}
+
 ports: {kafka: 9092, zookeeper: 2181, zookeeper_peer: 2888, zookeeper_election: 3888}
 
 kafka: {heap: 384M, archive: build/dist/kafka-3.9.2.tar, settings: {delete.topic.enable: true}}
@@ -48,7 +51,7 @@ sinks:
     user: standfast
     password_file: build/lab/postgresql.password
 
-# Two cores and one disk serve all six machines: longer batches leave the brokers time to restart.
+# Two cores and one disk serve all seven machines: longer batches leave the brokers time to restart.
 feed: {settings: {linger.ms: 200}}
 
 consumers:

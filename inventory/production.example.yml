@@ -171,6 +171,15 @@ applications:
   # A client that cannot use certificates logs in with a password, at ports.kafka_passwords.
   # legacy: {reads: [trades], password_file: inventory/secrets/legacy.password}
 
+# Machines of your applications that get the relay: it takes records over HTTP, and spools them on the
+# local disk while the cluster is down (docs/producers.md). Their firewall and settings are left alone.
+# producers:
+#   app1:
+#     address: 10.0.1.31
+#     topics: [trades]          # it may write to these only
+#     spool: 1GB                # the default, for each topic
+#     listen: 127.0.0.1:8470    # the default; or unix:/run/standfast/relay/relay.sock
+
 # Where each machine sends its alarms (docs/monitoring.md#alarms): a command or a webhook. The command
 # must exist on every machine, runs as standfast-alert, and gets the message as its last argument. The
 # webhook gets JSON with a `text` field; on the machines its URL is not readable by other users. Without

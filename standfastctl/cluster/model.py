@@ -27,6 +27,7 @@ UNITS = {
 }
 WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
 AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
+RELAY = "relay"  # the service of a producer; its unit and its user are standfast-relay
 
 # Each field's type below says what an inventory may have there (cluster/fields.py).
 
@@ -131,6 +132,24 @@ class Monitor:
     days: Annotated[int, Field(ge=1, le=3650, description="a number of days such as 30")] = 30
     alertmanager: fields.File | None = None
     ports: ClassVar[Mapping[str, int]] = {"prometheus": 9090, "alertmanager": 9093, "page": 9180}
+
+
+@dataclass(frozen=True)
+class Producer:
+    """An application's machine. Its relay takes records for `topics` at `listen`, and has a spool
+    of at most `spool` bytes for each. Standfast changes nothing there that the relay does not need.
+    """
+
+    name: str
+    address: fields.Address
+    topics: fields.Topics
+    spool: fields.Spool = 10**9
+    listen: fields.Listen = "127.0.0.1:8470"
+
+    @property
+    def port(self) -> int | None:
+        """The relay's port on loopback; None if it listens on a Unix socket."""
+        return None if self.listen.startswith("unix:") else int(self.listen.rpartition(":")[2])
 
 
 @dataclass(frozen=True)
@@ -336,7 +355,8 @@ class Securing:
 
 Node = Host | Witness
 Voter = Node  # one with a ZooKeeper id
-Machine = Node | Database | Monitor
+Managed = Node | Monitor | Producer
+Machine = Managed | Database
 Sink = SqliteSink | PostgresqlSink
 SINKS: dict[str, type[Sink]] = {sink.kind: sink for sink in get_args(Sink)}
 Consumer = Collector | Script
@@ -383,6 +403,7 @@ class Cluster:
     securing: Securing | None = None
     monitors: Mapping[str, Monitor] = field(default_factory=dict)
     metrics: Metrics = field(default_factory=Metrics)
+    producers: Mapping[str, Producer] = field(default_factory=dict)
 
     @property
     def stage(self) -> Stage:
@@ -428,13 +449,23 @@ class Cluster:
 
     @property
     def machines(self) -> dict[str, Machine]:
-        """Hosts, witnesses, monitors and databases. A lab's database may be a monitor as well."""
+        """The managed machines, and a lab's databases, which may be monitors as well."""
         return {**self.managed, **self.databases}
 
     @property
-    def managed(self) -> dict[str, Node | Monitor]:
-        """Nodes and monitors: the machines that have sets, identities and a firewall."""
+    def managed(self) -> dict[str, Managed]:
+        """Nodes, monitors and producers: the machines that have sets and identities."""
+        return {**self.walled, **self.producers}
+
+    @property
+    def walled(self) -> dict[str, Node | Monitor]:
+        """Nodes and monitors: the machines that get the `firewall`, if there is one."""
         return {**self.nodes, **self.monitors}
+
+    @property
+    def scraped(self) -> dict[str, Node | Producer]:
+        """Nodes and producers: the machines that serve metrics at `ports.metrics`."""
+        return {**self.nodes, **self.producers}
 
     @property
     def all_topics(self) -> dict[str, Topic]:

@@ -130,7 +130,7 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
     promise = inventory.get("promise")
     default = promise.get("disk") if isinstance(promise, dict) else None
     machines: list[Machine] = []
-    for section in ("hosts", "witnesses", "databases", "monitors"):
+    for section in ("hosts", "witnesses", "databases", "monitors", "producers"):
         entries = inventory.get(section) or {}
         if not isinstance(entries, dict):
             raise Usage(f"{source}: {section}", "must be a mapping of hosts")

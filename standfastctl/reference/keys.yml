@@ -17,6 +17,7 @@ Inventory:
   feed: The producer of `standfast feed`, which collectors also use for dead letters.
   security: Turns on mutual TLS and ACLs. Outside a lab, a new cluster without it needs an entry under `accept_risk`.
   applications: Your clients on other machines, by name. Needs `security`.
+  producers: Machines of your applications on which Standfast runs the relay, by host name, which also names its certificate.
   firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
   alert: Where the machines send alarms. Without it they reach only the journal and `standfastctl status`.
   metrics: Options of the metrics that every machine exports.
@@ -130,6 +131,12 @@ Application:
   quota: *quota
   password_file: A file with its password, if it logs in by SCRAM instead of a certificate.
   decrypt: *decrypt
+
+Producer:
+  address: The address from which it reaches the brokers, and at which the monitors scrape it.
+  topics: The topics that its relay takes records for, and may write to.
+  spool: The most that each topic's spool may hold; at least 16MB.
+  listen: "Where the relay listens: `127.0.0.1:PORT`, `[::1]:PORT` or `unix:/run/standfast/relay/NAME.sock`."
 
 Firewall:
   controllers: The networks or addresses of control nodes and jump hosts, which may reach SSH, Kafka, ZooKeeper and the metrics.

@@ -18,6 +18,7 @@ from typing_extensions import is_typeddict
 
 from standfastctl.cluster import fields
 from standfastctl.cluster.inventory import draft, fit
+from standfastctl.cluster.sizes import show_size
 
 Schema = dict[str, Any]
 KEYS = Path(__file__).with_name("keys.yml")
@@ -103,7 +104,8 @@ def _entry(entry: type) -> Schema:
         if default is ... or key == "kind":  # the loader chooses a sink's class by its kind
             required.append(key)
         elif isinstance(default, bool) or (default and isinstance(default, int | str)):
-            properties[key]["default"] = default
+            size = properties[key].get("title") == "size"
+            properties[key]["default"] = show_size(default).replace(" ", "") if size else default
     return _object(entry.__name__, properties, required)
 
 

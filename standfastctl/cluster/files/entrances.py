@@ -70,6 +70,8 @@ def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
     ]
     if wall.clients:
         found.append(Entrance("the clients", wall.clients, cluster.kafka_ports))
+    if producers := tuple(one.address for one in cluster.producers.values()):
+        found.append(Entrance("the producers", producers, cluster.kafka_ports))
     if readers := (*(one.address for one in cluster.monitors.values()), *wall.monitoring):
         found.append(Entrance("the monitoring", readers, (ports.metrics,)))
     return found + _also(wall)

@@ -40,5 +40,7 @@ GUARDED = f"{STATE}/guardian/journal.jsonl"  # what the guardian did
 METRICS = f"{STATE}/metrics"  # metrics that outlive a boot, and the site's own: *.prom
 ALERTS = f"{STATE}/alert/state.json"  # what the alert service knows
 LAST_STAND = f"{RUN}/guardian/last-stand.json"  # exists during a last stand
+SPOOLS = f"{STATE}/relay"  # on a producer: a spool for each topic, in a folder of the topic's name
+RELAY_RUN = f"{RUN}/relay"  # has the relay's metrics, and its Unix socket
 NARROWED = f"{SETS}/ensemble"  # has files while ZooKeeper's ensemble is narrowed
 SECURING = "securing.toml"  # is among the files of "base" while `fab secure` moves the cluster

@@ -20,12 +20,14 @@ from standfastctl.cluster.files.entrances import Entrance, entrances, listens, o
 from standfastctl.cluster.files.templating import as_yaml, environment
 from standfastctl.cluster.files.unitfile import quoted
 from standfastctl.cluster.model import (
+    RELAY,
     Cluster,
     Collector,
     Host,
     Machine,
     Monitor,
     PostgresqlSink,
+    Producer,
     Script,
     Stage,
     Witness,
@@ -120,6 +122,8 @@ def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[
     render = _Renderer(cluster, artifacts)
     if machine.name in cluster.monitors:
         return render.monitor(cluster.monitors[machine.name])
+    if isinstance(machine, Producer):
+        return render.producer(machine)
     if not isinstance(machine, Host | Witness):
         return []
     sets = [render.base(machine)]
@@ -205,7 +209,15 @@ class _Renderer:
         return self.set_of(
             "base", "root", *links, *more, links=links,
             voter=machine.name in self.cluster.voters, broker=isinstance(machine, Host),
+            producer=False,
         )  # fmt: skip
+
+    def users(self, producer: bool = False) -> FileSet:
+        """The base of a monitor or a producer: its users, and no setting of the machine."""
+        links = {"sysusers.conf": layout.USERS}
+        return self.set_of(
+            "base", "root", *links, links=links, voter=False, broker=False, producer=producer
+        )
 
     def firewall(self, ways: list[Entrance]) -> FileSet:
         """The firewall's set. It has no process, so a deploy makes it live (roles/firewall)."""
@@ -288,7 +300,7 @@ class _Renderer:
         secrets = frozenset({"alert.toml"} if to.webhook or to.proxy else ())
         return replace(found, secrets=secrets)
 
-    def metrics(self, machine: Host | Witness) -> FileSet:
+    def metrics(self, machine: Host | Witness | Producer) -> FileSet:
         names = ("web.yml", "standfast-metrics.service")
         return self.set_of("metrics", "standfast-metrics", *names, machine=machine)
 
@@ -306,15 +318,22 @@ class _Renderer:
             own = {"alertmanager.yml": machine.alertmanager.read_text("utf-8")}
             routes = replace(routes, files={**routes.files, **own}, secrets=frozenset(own))
         scrape = rules.scrape(cluster, f"{layout.IDENTITIES}/{MONITORING}")
-        alerts, users = rules.rules(cluster), {"sysusers.conf": layout.USERS}
+        alerts = rules.rules(cluster)
         return [
-            self.set_of("base", "root", *users, links=users, voter=False, broker=False),
+            self.users(),
             *([self.firewall(of_monitor(cluster, wall, machine))] if wall else []),
             self.alert(machine),
             replace(shown, files={**shown.files, "page.toml": page(cluster, machine)}),
             routes,
             service("prometheus", "prometheus.yml", "rules.yml", rules=alerts, scrape=scrape),
         ]
+
+    def producer(self, machine: Producer) -> list[FileSet]:
+        relay = self.set_of(
+            RELAY, "standfast-relay", "producer.properties", "standfast-relay.service",
+            machine=machine, settings=settings.producer_settings(self.cluster, machine.name),
+        )  # fmt: skip
+        return [self.users(producer=True), self.alert(machine), self.metrics(machine), relay]
 
     def guardian(self, machine: Host) -> FileSet:
         rows = settings.broker_settings(self.cluster, machine)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import TypeVar
 
-from standfastctl.cluster.inventory.check_applications import check_applications
+from standfastctl.cluster.inventory.check_applications import check_applications, check_producers
 from standfastctl.cluster.inventory.check_references import check_references
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.sizes import parse_heap
@@ -40,6 +40,7 @@ def check(d: Draft) -> None:
     _alert(d)
     check_references(d)
     check_applications(d)
+    check_producers(d)
 
 
 def _alert(d: Draft) -> None:
@@ -65,6 +66,13 @@ def _machines(d: Draft) -> None:
     taken: dict[str, dict[object, str]] = {"address": {}, "broker_id": {}, "zookeeper_id": {}}
     names: dict[str, str] = {}
     for path, name, entry in _entries(d):
+        if path.startswith("producers.") and name in names:
+            d.problem(
+                path,
+                f"{name} is one of {names[name]}, and the relay needs a machine outside the other"
+                " groups: name the application's own",
+            )
+            continue
         _taken(d, names, name, path.split(".")[0], path)
         if not HOST_NAME.fullmatch(name) or name.split(".")[0] == "localhost":
             d.problem(
@@ -84,7 +92,7 @@ def _entries(d: Draft) -> list[tuple[str, str, Mapping[str, object]]]:
     both = {name for name, one in d.monitors.items() if one and (name, one.address) in places}
     return [
         (f"{section}.{name}", name, entry if isinstance(entry, Mapping) else {})
-        for section in ("hosts", "witnesses", "databases", "monitors")
+        for section in ("hosts", "witnesses", "databases", "monitors", "producers")
         for name, entry in d.entries(section).items()
         if not (section == "monitors" and name in both)
     ]

@@ -18,7 +18,7 @@ E = TypeVar("E")
 REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
-    "applications", "alert", "security", "monitors", "metrics", "accept_risk",
+    "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
 )  # fmt: skip
 
 
@@ -60,6 +60,7 @@ class Draft:
     security: model.Security | None = None
     metrics: model.Metrics | None = None
     monitors: dict[str, model.Monitor | None] = field(default_factory=dict)
+    producers: dict[str, model.Producer | None] = field(default_factory=dict)
     hosts: dict[str, model.Host | None] = field(default_factory=dict)
     witnesses: dict[str, model.Witness | None] = field(default_factory=dict)
     databases: dict[str, model.Database | None] = field(default_factory=dict)
@@ -127,6 +128,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.witnesses = _each(d, "witnesses", model.Witness)
     d.databases = _each(d, "databases", model.Database)
     d.monitors = _each(d, "monitors", model.Monitor)
+    d.producers = _each(d, "producers", model.Producer)
     d.topics = _each(d, "topics", model.Topic)
     for name, entry in _entries(d, "sinks").items():
         d.sinks[name] = _sink(d, entry, name)

@@ -61,6 +61,7 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         security=d.security,
         monitors=_all(d.monitors),
         metrics=d.metrics,
+        producers=_all(d.producers),
     )
 
 

@@ -55,6 +55,9 @@ def _all(cluster: Cluster) -> Iterator[Grant]:
         else:
             for topic in consumer.writes:
                 yield from _writes(cluster, name, topic)
+    for name, producer in cluster.producers.items():
+        for topic in producer.topics:
+            yield from _writes(cluster, name, topic)
     for name, own in cluster.applications.items():
         for topic in own.writes:
             yield from _writes(cluster, name, topic)

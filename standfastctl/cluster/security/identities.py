@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from standfastctl.cluster.model import Cluster, Host, Monitor, Node
+from standfastctl.cluster.model import Cluster, Host, Managed, Monitor, Producer
 from standfastctl.cluster.settings.values import FEED
 
 CLUSTER, APPLICATIONS = "cluster", "applications"
@@ -52,24 +52,27 @@ def subject(cluster: str, common: str, authority: str = CLUSTER) -> str:
     return f"CN={common},{unit}O={cluster}"
 
 
-def of_machine(cluster: Cluster, node: Node | Monitor) -> list[Identity]:
+def of_machine(cluster: Cluster, node: Managed) -> list[Identity]:
     """The identities that a machine holds.
 
-    Its root has the operator's identity: root on a voter or a broker can change all that these hold
-    anyway. All brokers share one subject, since each must change nodes in ZooKeeper that another
-    one made.
+    A node's root has the operator's identity: root on a voter or a broker can change all that these
+    hold anyway. All brokers share one subject, since each must change nodes in ZooKeeper that
+    another one made.
     """
     if isinstance(node, Monitor):
         return [replace(application(cluster, MONITORING), user="standfast-monitor")]
+    # The applications' authority signs this one: the cluster's would let its key open ZooKeeper.
+    user = "standfast-metrics"
+    metrics = Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)
+    if isinstance(node, Producer):
+        return [replace(application(cluster, node.name), user="standfast-relay"), metrics]
     found = [Identity("root", "operator", cluster.name, "root")]
     if node.name in cluster.voters:
         found.append(Identity("zookeeper", "zookeeper", cluster.name, "zookeeper", node.address))
     if isinstance(node, Host):
         found.append(Identity("kafka", "kafka", cluster.name, "kafka", node.address))
         found += [application(cluster, name) for name in cluster.consumers]
-    # The applications' authority signs this one: the cluster's would let its key open ZooKeeper.
-    user = "standfast-metrics"
-    return [*found, Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)]
+    return [*found, metrics]
 
 
 def operator(cluster: Cluster) -> Identity:
@@ -84,10 +87,10 @@ def principal(cluster: Cluster, name: str) -> str:
 
 
 def applications(cluster: Cluster) -> list[str]:
-    """Every application that the inventory knows: the feed, the consumers, the user's own, and
-    the monitoring.
+    """Every application that the inventory knows: the feed, the consumers, the user's own, the
+    producers' relays, and the monitoring.
     """
-    return [FEED, *cluster.consumers, *cluster.applications, MONITORING]
+    return [FEED, *cluster.consumers, *cluster.applications, *cluster.producers, MONITORING]
 
 
 def application(cluster: Cluster, name: str) -> Identity:

@@ -23,8 +23,8 @@ class Quota:
 
 
 def quotas(cluster: Cluster) -> list[Quota]:
-    """Return the quotas of the user's applications and scripts. The feed and the collectors have
-    none, because their work comes first.
+    """Return the quotas of the user's applications and scripts. The feed, the relays and the
+    collectors have none, because their work comes first.
     """
     return list(_all(cluster)) if cluster.tls else []
 

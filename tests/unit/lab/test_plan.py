@@ -121,6 +121,6 @@ def test_the_inventory_that_ships_is_a_lab() -> None:
     plan = plans.load(plans.PROJECT / "inventory" / "lab.yml")
     assert plan.name == "standfast"
     assert plan.folder == plans.PROJECT / "build" / "lab"
-    assert {"kafka1", "kafka2", "kafka3", "witness1", "witness2", "db1"} == {
+    assert {"kafka1", "kafka2", "kafka3", "witness1", "witness2", "db1", "app1"} == {
         machine.name for machine in plan.machines
     }

@@ -31,7 +31,7 @@ def test_the_lab_loads() -> None:
     cluster = load(ROOT / "inventory" / "lab.yml")
     assert cluster.is_lab
     assert list(cluster.voters) == ["kafka1", "kafka2", "kafka3", "witness1", "witness2"]
-    assert list(cluster.machines) == [*cluster.voters, "db1"]
+    assert list(cluster.machines) == [*cluster.voters, "db1", "app1"]
     assert cluster.bootstrap == "198.18.0.11:9092,198.18.0.12:9092,198.18.0.13:9092"
     assert cluster.zookeeper_connect.count(":2181") == 5
     assert set(cluster.risks) == {"kafka.settings.delete.topic.enable"}
