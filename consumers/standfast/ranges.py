@@ -5,9 +5,11 @@ A million consecutive numbers take 16 bytes; a million scattered ones 16 MB.
 
 from __future__ import annotations
 
+import threading
 from array import array
 from bisect import bisect_right
-from itertools import islice
+from itertools import compress, islice, repeat
+from operator import gt, sub
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -40,6 +42,17 @@ class Ranges:
         for number in numbers:
             gather.add(number)
         return gather.ranges()
+
+    @classmethod
+    def of_batch(cls, numbers: Iterable[int]) -> Ranges:
+        """As `of`, for numbers that fit in memory: a Python step for each range, not number."""
+        result = cls()
+        if ordered := sorted(numbers):
+            later = ordered[1:]
+            gaps = list(map(gt, map(sub, later, ordered), repeat(1)))
+            result._firsts.extend([ordered[0], *compress(later, gaps)])
+            result._lasts.extend([*compress(ordered, gaps), ordered[-1]])
+        return result
 
     @classmethod
     def of_sorted(cls, numbers: Iterable[int]) -> Ranges:
@@ -157,11 +170,12 @@ class Ranges:
 
 
 class Gather:
-    """Builds Ranges from single numbers in any order, some thousands at a time."""
+    """Builds Ranges from single numbers in any order, some thousands at a time. Thread-safe."""
 
     def __init__(self) -> None:
         self._chunk: list[int] = []
         self._ranges = Ranges()
+        self._lock = threading.Lock()
 
     def add(self, number: int) -> None:
         """Take one number, which may have been there before."""
@@ -169,10 +183,16 @@ class Gather:
         if len(self._chunk) >= CHUNK:
             self.ranges()
 
+    def extend(self, numbers: Iterable[int]) -> None:
+        """Take a batch of numbers."""
+        self._chunk.extend(numbers)
+        if len(self._chunk) >= CHUNK:
+            self.ranges()
+
     def ranges(self) -> Ranges:
         """All that was added so far."""
-        if self._chunk:
-            self._chunk.sort()
-            self._ranges = self._ranges | Ranges.of_sorted(self._chunk)
-            self._chunk.clear()
-        return self._ranges
+        with self._lock:
+            if numbers := self._chunk[:]:
+                del self._chunk[: len(numbers)]  # another thread may have added more
+                self._ranges |= Ranges.of_batch(numbers)
+            return self._ranges

@@ -14,13 +14,13 @@ import secrets
 import threading
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import Failure
 from standfast.feed.expiry import Expiry
-from standfast.feed.ledger import LedgerWriter, checksum
-from standfast.feed.outgoing import Outgoing, Unsendable
+from standfast.feed.ledger import LedgerWriter, lines_of
+from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
 from standfast.feed.pauses import Pauses
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
@@ -99,7 +99,7 @@ class Feed:
         self._closing = threading.Event()
         self._bootstrap = list(bootstrap)
         self._expiry = Expiry(bootstrap)
-        self._sender = Sender(self.settings, bootstrap, topic, self._delivered, self._refuse)
+        self._sender = Sender(self.settings, bootstrap, topic, None, self._refuse)
         self._thread = threading.Thread(target=self._take, name="acknowledgements", daemon=True)
         self._thread.start()
 
@@ -126,13 +126,12 @@ class Feed:
         """
         number = self.next_sequence if sequence is None else sequence
         when = time.time_ns() // 1_000_000 if event_time is None else event_time
-        carried: list[tuple[str, str | bytes | None]] = [
-            *headers,
+        carried = [
             self._header,
             (SEQUENCE_HEADER, b"%d" % number),
             (EVENT_TIME_HEADER, b"%d" % when),
         ]
-        record = Outgoing(number, key, value, carried)
+        record = Outgoing(number, key, value, [*headers, *carried] if headers else carried)
         self._produce(record, bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES)
         self.next_sequence = number + 1
         if not self.sent:
@@ -175,18 +174,11 @@ class Feed:
         self.pauses.end(self.outstanding())
         return self.missing()
 
-    def _delivered(self, record: Outgoing, message: Any) -> None:
-        number, now = record.tag, time.time_ns() // 1_000_000
-        latency = 1000.0 * (
-            time.monotonic() - record.held_at if record.held_at else message.latency()
-        )
-        partition, offset = message.partition(), message.offset()
-        self.pauses.acknowledged(partition, latency)
-        self._numbers.append(number)
-        # For a retry that it had already, the broker gives no offset.
-        offset = -1 if offset is None or offset < 0 else offset
-        check = f" {checksum(number, record.key, record.value):x}" if self._checksums else ""
-        self._lines.append(f"{number} {partition} {offset} {now} {latency:.1f}{check}")
+    def _delivered(self, batch: Acknowledged) -> None:
+        self.pauses.acknowledged(batch)
+        self._numbers += batch.tags
+        if self._writer is not None:
+            self._lines.append(lines_of(batch, self._checksums))
 
     def _count_refused(self, count: int) -> None:
         refused = Refusals(count)
@@ -206,7 +198,8 @@ class Feed:
             while True:
                 closing = self._closing.is_set()
                 self._expiry.warn()
-                self._sender.serve(0 if closing else 0.05)
+                if batch := self._sender.serve(0 if closing else 0.05):
+                    self._delivered(batch)
                 now = time.monotonic()
                 enough = now - synced >= SYNC_SECONDS or len(self._numbers) >= SYNC_RECORDS
                 try:
@@ -235,9 +228,7 @@ class Feed:
         if self._writer is not None and not self.error:
             self._writer.add(self._lines)
             self._writer.sync()
-        add = (self.unnoted if self.error else self._confirmed).add
-        for number in self._numbers:
-            add(number)
+        (self.unnoted if self.error else self._confirmed).extend(self._numbers)
         self.acknowledged += 0 if self.error else len(self._numbers)
         self._answered += len(self._numbers)
         self._lines, self._numbers = [], []

@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING, BinaryIO
 from zlib import crc32
 
 from standfast.errors import UserError
+from standfast.feed.outgoing import TICKS_PER_MS, Acknowledged
 from standfast.ranges import Gather, Ranges
 from standfast.textfile import sync_folder
 
@@ -98,6 +99,21 @@ class Ledger:
 def checksum(number: int, key: bytes | None, value: bytes | None) -> int:
     """Return the CRC-32 of a record's sequence number, key and value."""
     return crc32(value or b"", crc32(key or b"", number & 0xFFFFFFFF))
+
+
+def lines_of(batch: Acknowledged, checksums: bool = True) -> str:
+    """Return the lines of a batch whose tags are sequence numbers, as one item for `add`."""
+    latency = {ticks: f"{ticks / TICKS_PER_MS:.1f}" for ticks in set(batch.latencies)}
+    columns: list[Iterable[object]] = [batch.tags, batch.partitions, batch.offsets]
+    columns.append(map(latency.__getitem__, batch.latencies))
+    if checksums:
+        columns.append([checksum(r.tag, r.key, r.value) for r in batch.records])
+    # One formatting for the whole batch takes half the time of one for each line.
+    fields: list[object] = [None] * (len(columns) * len(batch.tags))
+    for place, column in enumerate(columns):
+        fields[place :: len(columns)] = column
+    line = f"%d %d %d {batch.at} %s{' %x' if checksums else ''}"
+    return "\n".join([line] * len(batch.tags)) % tuple(fields)
 
 
 def read_ledger(path: Path) -> Ledger:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import math
 import time
+from collections import Counter
+
+from standfast.feed.outgoing import TICKS_PER_MS, Acknowledged
 
 STEP = 1.05  # the buckets of latencies grow by 5 %: that is how exact a percentile is
 PER_E = 1 / math.log(STEP)  # so many buckets where the latency grows e-fold
@@ -27,21 +30,23 @@ class Pauses:
         if self._began is None:
             self._began = time.monotonic()
 
-    def acknowledged(self, partition: int, latency_ms: float) -> None:
-        """One record was acknowledged, `latency_ms` after it was sent."""
+    def acknowledged(self, batch: Acknowledged) -> None:
+        """Note that these records were acknowledged just now."""
         now = time.monotonic()
         if self._last is not None and now - self._last > self.longest:
             self.longest = now - self._last
         self._last = now
-        before = self._by_partition.get(partition)
-        if before is not None and now - before > self.longest_by_partition.get(partition, 0.0):
-            self.longest_by_partition[partition] = now - before
-        self._by_partition[partition] = now
-        if latency_ms > self.slowest * 1000.0:
-            self.slowest = latency_ms / 1000.0
-        bucket = math.ceil(math.log(latency_ms or 0.01) * PER_E)
-        self._buckets[bucket] = self._buckets.get(bucket, 0) + 1
-        self._count += 1
+        for partition in set(batch.partitions):
+            pause = now - self._by_partition.get(partition, now)
+            if pause > self.longest_by_partition.get(partition, 0.0):
+                self.longest_by_partition[partition] = pause
+            self._by_partition[partition] = now
+        latencies = Counter(batch.latencies)
+        self.slowest = max(self.slowest, max(latencies) / TICKS_PER_MS / 1000.0)
+        for ticks, count in latencies.items():
+            bucket = math.ceil(math.log(max(ticks / TICKS_PER_MS, 0.01)) * PER_E)
+            self._buckets[bucket] = self._buckets.get(bucket, 0) + count
+        self._count += len(batch.latencies)
 
     def end(self, outstanding: int) -> None:
         """Note the feed's end. With records outstanding, the pause up to now counts."""
@@ -56,7 +61,7 @@ class Pauses:
         for bucket in sorted(self._buckets):
             seen += self._buckets[bucket]
             if seen >= wanted:
-                return float(STEP**bucket)
+                return min(STEP**bucket, self.slowest * 1000.0)  # a bucket's upper bound
         return 0.0
 
     def summary(self) -> dict[str, object]:

@@ -13,13 +13,13 @@ from __future__ import annotations
 import itertools
 import threading
 import time
-from functools import partial
+from types import MethodType
 from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import UserError
-from standfast.feed.holdback import Holdback
-from standfast.feed.outgoing import Outgoing, Unsendable
+from standfast.feed.holdback import ANY, Holdback
+from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
 from standfast.records import LARGEST_RECORD
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ AGAIN_SECONDS = 0.2  # what the client library gave back is sent again after so 
 SETTLE_SECONDS = 10.0  # how long a stopped producer may take to answer for what is in flight
 ASK_SECONDS = 2.0  # for the brokers to tell the topic's limit
 STALE_SECONDS = 10.0  # a limit that is older is read again before it refuses a record
+GIVE_WAY_SECONDS = 0.05  # the longest that a sending thread waits for `serve`
 # librdkafka's defaults
 BATCH_BYTES, RECORD_BYTES, QUEUE_KBYTES, QUEUE_RECORDS = 1_000_000, 1_000_000, 1_048_576, 100_000
 
@@ -66,10 +67,11 @@ class Sender:
         settings: Mapping[str, str],
         bootstrap: Sequence[str],
         topic: str,
-        acknowledged: Callable[[Outgoing, Message], None],
+        acknowledged: Callable[[Outgoing, Message], None] | None,
         refused: Callable[[Outgoing, Unsendable], None],
     ) -> None:
         """Each record ends in one call of `acknowledged` or `refused`, from `serve` or `resend`.
+        `acknowledged` is None for a caller that takes the batches that `serve` returns.
         Does not wait for the brokers. Raises UserError for wrong settings.
         """
         self.topic, self._bootstrap = topic, bootstrap
@@ -94,6 +96,10 @@ class Sender:
         self._flying: dict[int, Outgoing] = {}  # in the client library
         self._again: dict[int, Outgoing] = {}  # to be handed to it by `resend`
         self._rejected: dict[tuple[int, bool], list[int]] = {}  # tickets by (partition, too large)
+        self._stored: list[Outgoing] = []  # acknowledged during this call of `serve`
+        self._reports: list[Message] = []  # one for each of these
+        self._served = threading.Condition()
+        self._on_delivery = self._delivered  # bound once, not for each record
         self._again_at = self._settled_at = 0.0
         self._broken = False  # the producer has stopped
         self._lock = threading.Lock()  # held while a record is handed to the producer
@@ -129,19 +135,48 @@ class Sender:
 
     def send(self, record: Outgoing) -> bool:
         """Hand over a record. Returns False if it cannot be taken yet. Raises Unsendable."""
+        if self._stored:
+            self.give_way()
         with self._lock:
-            # Records to be sent again go first, or later records would overtake them.
-            if self._again or self._broken:
-                return False
-            held = self._held
-            if held.count and self._full():
-                return False
-            if (held.all_pass or held.passes(record)) and not self._exceeds(record):
-                return self._hand_over(next(self._tickets), record)
-            self._check_largest(record.size)
-            held.add(next(self._tickets), record)
-            self._start_survey()
-            return True
+            return self._take(record)
+
+    def send_many(self, records: Sequence[Outgoing]) -> int:
+        """As `send`, in order. Returns how many were taken: offer the others again later. A record
+        that can never be sent counts as taken, and `refused` is called for it by this thread.
+        """
+        self.give_way()
+        with self._lock:
+            for taken, record in enumerate(records):
+                try:
+                    if not self._take(record):
+                        return taken
+                except Unsendable as why:
+                    self._refused(record, why)
+        return len(records)
+
+    def give_way(self) -> None:
+        """Wait while `serve` is in the middle of a batch of acknowledgements.
+
+        The library releases the GIL after each delivery report, and a busy thread then keeps it
+        for Python's switch interval (5 ms): reports would pile up until the queue is full.
+        """
+        if self._stored and not self._held.first:  # else `serve` flushes, which may take long
+            with self._served:
+                self._served.wait_for(lambda: not self._stored, GIVE_WAY_SECONDS)
+
+    def _take(self, record: Outgoing) -> bool:
+        # Records to be sent again go first, or later records would overtake them.
+        if self._again or self._broken:
+            return False
+        held = self._held
+        if held.count and self._full():
+            return False
+        if (held.all_pass or held.passes(record)) and not self._exceeds(record):
+            return self._hand_over(next(self._tickets), record)
+        self._check_largest(record.size)
+        held.add(next(self._tickets), record)
+        self._start_survey()
+        return True
 
     def enqueue(self, record: Outgoing) -> None:
         """Leave a record to `resend`, behind all others. For a caller that cannot wait for room."""
@@ -152,8 +187,10 @@ class Sender:
         """How many records the client library has not answered for."""
         return len(self._flying)
 
-    def serve(self, seconds: float) -> None:
-        """Take the library's answers, and send the records that waited for them."""
+    def serve(self, seconds: float) -> Acknowledged | None:
+        """Take the library's answers, and send the records that waited for them. Returns the
+        records that were acknowledged, if any.
+        """
         from confluent_kafka import KafkaException
 
         try:
@@ -167,9 +204,17 @@ class Sender:
                 raise
             clients.log("feed").warning("a new producer is made: %s", cause.str())
             self._stopped(SETTLE_SECONDS if cause.name() == "_GAPLESS_GUARANTEE" else 0.0)
+        with self._served:
+            stored, reports, self._stored, self._reports = self._stored, self._reports, [], []
+            self._served.notify_all()
+        batch = Acknowledged(stored, reports) if stored else None
+        if self._acknowledged:
+            for record, report in zip(stored, reports, strict=True):
+                self._acknowledged(record, report)
         if self._held.due and not self._again and not self._broken:
             with self._lock:
                 self._release()
+        return batch
 
     @property
     def due(self) -> bool:
@@ -274,16 +319,17 @@ class Sender:
 
     def _hand_over(self, ticket: int, record: Outgoing) -> bool:
         # Noted first: the other thread may have its acknowledgement before produce() returns.
-        self._flying[ticket] = record
+        record.ticket, self._flying[ticket] = ticket, record
+        report = MethodType(self._on_delivery, record)  # as functools.partial, but one object
+        produce = self._producer.produce
         try:
-            self._producer.produce(
-                self.topic,
-                record.value,
-                record.key,
-                headers=record.headers,  # type: ignore[arg-type]  # it takes any sequence of pairs
-                on_delivery=partial(self._delivered, ticket, record),
-                **(record.options or {}),
-            )
+            if record.options:
+                produce(
+                    self.topic, record.value, record.key, on_delivery=report,
+                    headers=record.headers, **record.options,  # type: ignore[arg-type]
+                )  # fmt: skip
+            else:  # by position: the library looks up each keyword that it knows, by a new string
+                produce(self.topic, record.value, record.key, ANY, report, None, 0, record.headers)  # type: ignore[arg-type]
         except BaseException as error:  # noqa: BLE001 _not_taken raises what it does not know
             del self._flying[ticket]
             self._not_taken(error)
@@ -305,11 +351,11 @@ class Sender:
         if error.args[0].name() != "_FATAL":
             self.trouble = error.args[0].str()
 
-    def _delivered(
-        self, ticket: int, record: Outgoing, error: KafkaError | None, message: Message
-    ) -> None:
+    def _delivered(self, record: Outgoing, error: KafkaError | None, message: Message) -> None:
+        ticket = record.ticket
         if error is None:
-            self._acknowledged(record, message)
+            self._stored.append(record)
+            self._reports.append(message)
         else:
             # message.timeout.ms=0 does not cover everything. The library fails records while all
             # brokers start (the topic seems to have no partitions), and after a fatal error.

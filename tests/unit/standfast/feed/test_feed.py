@@ -221,11 +221,9 @@ def test_an_acknowledgement_that_overtakes_the_call_of_the_library_is_an_answer(
 
         poll = library.poll
 
-        def produce(self, *what: Any, on_delivery: Any, **more: Any) -> None:
+        def produce(self, *what: Any) -> None:
             answered = threading.Event()
-            library.produce(
-                *what, **more, on_delivery=lambda *of: (on_delivery(*of), answered.set())
-            )
+            library.produce(*what[:4], lambda *of: (what[4](*of), answered.set()), *what[5:])
             assert answered.wait(20)
 
     monkeypatch.setattr(f._sender, "_producer", Preempted())
