@@ -39,7 +39,7 @@ def main() -> int:
         if done.returncode:
             raise OSError(done.stderr.decode().strip() or f"exit {done.returncode}")
 
-    answers = connect.each(cluster.nodes, push)
+    answers = connect.each(cluster.there({**cluster.nodes, **cluster.producers}), push)
     failed = {host: why for host, why in answers.items() if why}
     for host, why in failed.items():
         print(f"standfast: {host}: {why}", file=sys.stderr)

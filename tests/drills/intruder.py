@@ -85,9 +85,11 @@ def strays(cluster: Cluster, places: Mapping[str, Collection[Place]]) -> dict[st
     servers = {port for way in entrances(cluster, wall) for port in way.ports}
     sinks = {sink.port for sink in cluster.sinks.values() if isinstance(sink, PostgresqlSink)}
     sinks |= {one.ports[of] for one in cluster.monitors.values() for of in ("page", "prometheus")}
+    declared = dict.fromkeys(cluster.nodes, servers)
+    declared |= {name: {cluster.ports.metrics} for name in cluster.producers}
     found = {}
     for name, there in places.items():
-        known = {connect.way(cluster, name)[1], *(servers if name in cluster.nodes else sinks)}
+        known = {connect.way(cluster, name)[1], *declared.get(name, sinks)}
         if unknown := {place for place in there if place[1] not in known}:
             found[name] = unknown
     return found

@@ -78,7 +78,7 @@ def _behind_the_firewall(cluster: Cluster, deployed: object) -> Iterator[None]:
 
     def firewalls(word: str) -> None:
         everywhere(
-            cluster.managed, lambda name: connect.run(cluster, name, f"systemctl {word} {FIREWALL}")
+            cluster.walled, lambda name: connect.run(cluster, name, f"systemctl {word} {FIREWALL}")
         )
 
     firewalls("stop")

@@ -31,7 +31,7 @@ from standfastctl.drills.outside import outside
 from standfastctl.paths import HOME, PROJECT
 from tests.drills.conftest import anew
 from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
-from tests.lab.conftest import Figure, everywhere, inventory_with, processes
+from tests.lab.conftest import Figure, everywhere, inventory_with, made_live, processes
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
 SERVERS = ("kafka", "zookeeper")
@@ -79,8 +79,11 @@ def in_release(root: Path, *command: str) -> None:
 
 
 @pytest.fixture(params=RELEASES)
-def released(request, cluster, tmp_path, monkeypatch):
-    """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory."""
+def released(request, cluster, lab, tmp_path, monkeypatch):
+    """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory.
+
+    That inventory has no producer. Afterwards the lab has all of this checkout's machines again.
+    """
     root = checkout(request.param, tmp_path)
     inventory = Path(shutil.copy(root / "inventory/lab.yml", tmp_path))
     with outside():  # it downloads its jars and wheels
@@ -95,6 +98,11 @@ def released(request, cluster, tmp_path, monkeypatch):
     yield root, inventory
     if plain:
         anew(cluster, cluster.path)
+        return
+    with outside():
+        lab.up()
+    connect.read_ssh_anew()
+    made_live(cluster)
 
 
 def versions(cluster: Cluster) -> set[str]:
