@@ -145,6 +145,31 @@ probe:
   after: at once
   by: probe
   do: read `journalctl -u standfast-probe`
+relay-down:
+  means: the relay on a producer's machine is stopped, hangs or keeps crashing; it takes no records, and sends none
+  after: 35 s
+  by: alert service
+  do: read `journalctl -u standfast-relay` there; its spools keep what they hold
+relay-certificate:
+  means: the certificate that a relay uses expires within 30 days; after that its records stay in the spool
+  after: at once
+  by: alert service
+  do: run `standfastctl deploy`
+spool-age-TOPIC:
+  means: a record has waited in a relay's spool for more than a minute; that machine's disk holds its only copy
+  after: 1 min
+  by: alert service
+  do: run `standfastctl status`; if the cluster takes writes, read `journalctl -u standfast-relay` on that machine
+spool-full-TOPIC:
+  means: a relay's spool is 80% full; at 100% the relay refuses new records
+  after: at once
+  by: alert service
+  do: "[restore writes, or enlarge the spool](two-in-the-morning.md#records-wait-on-a-producer)"
+spool-loss-TOPIC:
+  means: a relay set aside records that Kafka will never take, or found records damaged on its disk; the others are sent
+  after: at once
+  by: alert service
+  do: "`standfastctl audit` names them; [resend and dismiss them](sinks.md#audit-from-spool-to-sink)"
 undelivered-HOST:
   means: a machine cannot deliver its alarms to the inventory's `alert`; a monitor sends this one for it
   after: the third failed attempt, 15 s
@@ -168,7 +193,14 @@ unreachable:
   wakes: true
   lag: 10
   do: run `standfastctl status`; if the cluster is healthy, check the monitor's network and `standfastctl certs`
-  rule: absent(up{$cluster} == 1)
+  rule: absent(up{$cluster, role!="producer"} == 1)
+producer-unreachable:
+  means: Prometheus cannot reach a producer's machine, or its alert service does not run; it can raise no alarm itself
+  after: 3 min
+  by: Prometheus
+  wakes: true
+  do: run `standfastctl status`; if the machine is off, switch it on, since its spools may hold unsent records
+  rule: count by (host) (up{$cluster, role="producer"} unless standfast_relay_up{$cluster})
 not-scraped:
   means: a machine's metrics cannot be scraped, or its probe or a JMX agent exports none, so its rules cannot fire
   after: 3 min
@@ -176,7 +208,7 @@ not-scraped:
   do: run `standfastctl status`; read `journalctl -u standfast-metrics -u standfast-probe` on that machine
   rule: >-
     count by (host) (
-      (up{$cluster} unless node_time_seconds{$cluster} - standfast_probe_timestamp_seconds{$cluster} < 60)
+      (up{$cluster, role!="producer"} unless node_time_seconds{$cluster} - standfast_probe_timestamp_seconds{$cluster} < 60)
       or node_time_seconds{$cluster} - standfast_machine_timestamp_seconds{$cluster} > 60
       or standfast_agent_up{$cluster} == 0 or node_textfile_scrape_error{$cluster} == 1)
 under-replicated:
@@ -225,6 +257,17 @@ feed-waits:
   by: Prometheus
   do: run `standfastctl status`; if the cluster is healthy, the feed's own output has the error
   rule: standfast_feed_waiting_seconds > 60  # no cluster label: feeds run elsewhere
+feed-spool:
+  means: an application's own spool holds a record older than a minute, is 80% full, or has set-aside or damaged records
+  after: 90 s
+  lag: 90
+  by: Prometheus
+  do: "`standfast spool DIR` on its machine says which; then do as for a relay's `spool-age`, `spool-full` or `spool-loss`"
+  rule: >-  # a relay's spools have their machine's alarms
+    count by (feed, topic) (
+      standfast_spool_oldest_seconds{job!="standfast"} > 60
+      or standfast_spool_used_bytes{job!="standfast"} / standfast_spool_limit_bytes >= 0.8
+      or standfast_spool_set_aside_records{job!="standfast"} + standfast_spool_damaged_records > 0)
 above-promise:
   means: the last day's volume exceeds `promise.bytes_per_day`; the disks may not hold the promised retention
   after: 30 s

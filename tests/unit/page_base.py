@@ -30,6 +30,7 @@ def sight(name: str) -> Sight:
         for host in seen.machines
         for one in parsed(text([*_published(seen, host), *lag]), host=host)
     ]
+    samples += producer(seen.at)
     since = seen.at - DAY
     times = [since + n * STEP for n in range(1, DAY // STEP + 1)]
     kinds = ("deploy", "roll", "fault", "alarm", "over", "guardian", "back", "state")
@@ -40,6 +41,15 @@ def sight(name: str) -> Sight:
     pause = [(at, 0.3 if n % 70 else 7.0) for n, at in enumerate(times)]
     states = [(since, times[70], 0), (times[70], times[80], 1), (times[80], seen.at, 0)]
     return Sight(since, seen.at, samples, events, STEP, rate, pause, states)
+
+
+def producer(at: float, **spool: float) -> list[Sample]:
+    """What app1 publishes: a relay that runs, and an empty spool but for these figures."""
+    names = "waiting_records oldest_seconds used_bytes set_aside_records damaged_records"
+    values = dict.fromkeys(names.split(), 0.0) | {"limit_bytes": 100} | spool
+    found = [sample(f"spool_{n}", v, host="app1", topic="trades") for n, v in values.items()]
+    alive = {"relay_timestamp_seconds": at, "relay_up": 1}
+    return [*found, *(sample(name, value, host="app1") for name, value in alive.items())]
 
 
 def _published(seen: Snapshot, host: str) -> Iterator[Sample]:

@@ -47,7 +47,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "closed": list(cluster.present if cluster.security else ()),
         "managed": list(cluster.there(cluster.managed)),
         "monitor": list(cluster.there(cluster.monitors)),
-        "walled": list(cluster.there(cluster.managed) if cluster.firewall else ()),
+        "walled": list(cluster.there(cluster.walled) if cluster.firewall else ()),
         "voter": list(cluster.there(cluster.voters)),
         "broker": list(cluster.there(cluster.hosts)),
         "enforcer": list(cluster.there(cluster.hosts) if cluster.tls else ()),

@@ -24,6 +24,7 @@ from standfast import textfile
 from standfast.alert import decide
 from standfast.alert.decide import Book, Line, Message, line_of
 from standfast.alert.journal import FOLLOW, Journal
+from standfast.alert.relay import RelayWatch
 from standfast.alert.send import Attempt, Receiver, post
 from standfast.errors import UserError
 from standfast.metrics.text import publish, sample
@@ -41,7 +42,7 @@ UNDELIVERED = 3  # failed attempts at one message until that is an alarm itself
 @dataclass(frozen=True)
 class Config:
     """alert.toml. Without `command` and `webhook`, alarms are noted and nobody is told.
-    `proxy` is an HTTP proxy for both.
+    `proxy` is an HTTP proxy for both. `relay` is the relay's metrics file, on a producer's machine.
     """
 
     cluster: str
@@ -50,6 +51,7 @@ class Config:
     command: tuple[str, ...] = ()
     webhook: str = ""
     proxy: str = ""
+    relay: str = ""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -87,6 +89,7 @@ class Alert:
         self._not_before: dict[str, float] = {}  # Unix seconds, by cause that could not be told
         self._tries: dict[str, int] = {}
         self._attempt: Attempt | None = None
+        self._relay = RelayWatch(Path(config.relay)) if config.relay else None
 
     def watch(self, stop: Stop) -> None:
         """Follow the journal until `stop`, then wait for the attempt in progress."""
@@ -106,6 +109,7 @@ class Alert:
                     journal = Journal(self._follow, self.book)
                 else:
                     time.sleep(SOON)
+                self._check_relay()
                 self._settle()
                 self._begin()
                 self._publish()
@@ -125,6 +129,16 @@ class Alert:
             if cursor != self.book.cursor:  # reading resumes at the last known line
                 self.book = self.book.take(line_of(entry), cursor, self._tells)
         if self.book != before:
+            self._save()
+
+    def _check_relay(self) -> None:
+        """Raise and end the relay's alarms. They go into the book directly, so that a disk too full
+        for the journal does not lose them.
+        """
+        for line in self._relay.check(self.book) if self._relay else ():
+            (over if line.over else alarm)(line.cause, line.sentence)
+            noted = self.book.take(line, self.book.cursor, self._tells)
+            self.book = replace(self.book, causes=noted.causes)
             self._save()
 
     def _lost(self, journal: Journal) -> None:
@@ -197,6 +211,7 @@ class Alert:
 
     def _publish(self) -> None:
         found = [sample("alarms_untold", len(self._tries))]
+        found += [sample("relay_up", self._relay.up)] if self._relay else []
         for cause, known in self.book.causes.items():
             found.append(sample("alarm_active", known.stands(time.time()), cause=cause))
             found.append(sample("alarm_timestamp_seconds", known.at, cause=cause))

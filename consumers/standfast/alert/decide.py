@@ -33,6 +33,7 @@ RESERVED = re.compile(
     r"last-stand|min-isr-lowered|offline|ensemble|no-quorum|partitions-offline|under-min-isr|disk"
     r"|dead-letters|certificate|clock|probe|mended-kafka|gate-clock|(gate|hang)-(kafka|zookeeper)"
     r"|(away|restarts|late|sink-away|stuck|moved|stranger|damaged|conflict|anew|undelivered)-.+"
+    r"|relay-(down|certificate)|spool-(age|full|loss)-.+"
 )
 UNITS = re.compile(r"(kafka|zookeeper|standfast-[\w.-]+|consumer-[\w.-]+)\.service")
 OWN = "standfast-alert.service"  # this service's own lines must not come back as alarms
@@ -202,10 +203,12 @@ def retry(tries: int) -> float:
     return float(min(RETRY_LONGEST, RETRY_FIRST * 2 ** min(tries - 1, 10)))
 
 
-def line_of(entry: Mapping[str, Any]) -> Line | None:
-    """The alarm in an entry of the journal (journalctl -o json); None where it is none of ours."""
+def line_of(entry: Mapping[str, Any], own: bool = False) -> Line | None:
+    """The alarm in an entry of the journal (journalctl -o json); None where it is none of ours.
+    The alert service's lines count only with `own`.
+    """
     unit = _text(entry.get("_SYSTEMD_UNIT"))
-    if unit == OWN:
+    if unit == OWN and not own:
         return None
     if unit in SERVERS and _text(entry.get("SYSLOG_IDENTIFIER")) == "java":
         # The servers log no priorities. Such a line is a client's text after a line break (in a

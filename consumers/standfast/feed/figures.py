@@ -8,12 +8,16 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from standfast.feed.feed import Feed
-from standfast.metrics.text import sample, text, write
+from standfast.metrics.text import Sample, sample, text, write
+
+if TYPE_CHECKING:
+    from standfast.spool.state import SpoolState
 
 EVERY = 1.0  # seconds
 
@@ -46,5 +50,33 @@ def _publish(feed: Feed, path: Path, over: threading.Event) -> None:
             "feed_ledger_timestamp_seconds": noted,
             "feed_waiting_seconds": time.monotonic() - since,
         }
-        write(path, text(sample(n, v, feed=feed.id, topic=feed.topic) for n, v in values.items()))
+        found = [sample(n, v, feed=feed.id, topic=feed.topic) for n, v in values.items()]
+        write(path, text(found))
         over.wait(EVERY)
+
+
+def write_relay(
+    path: Path, states: Iterable[SpoolState], uptime: float, expires: float | None
+) -> None:
+    """Write a relay's metrics, from which standfast.alert.relay raises its alarms. `uptime` is in
+    seconds. `expires` is the expiry of the certificate in use (Unix seconds), or None without TLS.
+    """
+    found = [sample("relay_timestamp_seconds", time.time()), sample("relay_uptime_seconds", uptime)]
+    if expires is not None:
+        found.append(sample("certificate_expiry_timestamp_seconds", expires, identity="relay"))
+    write(path, text([*found, *(one for state in states for one in _of_spool(state))]))
+
+
+def _of_spool(state: SpoolState) -> list[Sample]:
+    age = 0.0 if state.oldest_at is None else max(0.0, time.time() - state.oldest_at / 1000)
+    values = {
+        "spool_spooled_total": len(state.spooled),
+        "spool_acknowledged_total": len(state.acknowledged),
+        "spool_waiting_records": len(state.waiting),
+        "spool_oldest_seconds": age,
+        "spool_used_bytes": state.bytes,
+        "spool_limit_bytes": state.max_bytes,
+        "spool_set_aside_records": len(state.set_aside - state.dismissed),
+        "spool_damaged_records": len(state.damaged - state.dismissed),
+    }
+    return [sample(n, v, feed=state.feed, topic=state.topic) for n, v in values.items()]

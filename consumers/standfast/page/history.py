@@ -26,7 +26,8 @@ UNSTORED = (
     f"standfast_consumer_lag_seconds > {LATE} or standfast_collector_sink_up == 0"
     " or standfast_collector_stuck_partitions > 0"
 )
-STATE = f"{RUNG} > 0 or group({UNSTORED}) or {RUNG} or {len(STATES) - 1} + (max(up) == 0)"
+UNREACHED = 'max(up{role!="producer"}) == 0'
+STATE = f"{RUNG} > 0 or group({UNSTORED}) or {RUNG} or {len(STATES) - 1} + ({UNREACHED})"
 # Without the JMX agents: what the fastest collector stores.
 RATE = (
     'sum(rate(kafka_received_records_total{topic!~"__.*|standfast.canary"}[@]))'

@@ -42,6 +42,7 @@ class Config:
     runbook: tuple[Advice, ...]
     listen: str = ""
     prometheus: str = ""
+    producers: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from standfast.alert import relay
 from standfast.metrics.text import PREFIX, Sample
 from standfast.page.sight import STATES, Advice, Config, Sight, subject
 from standfast.probe.asker import LEAST_FREE
@@ -80,13 +81,14 @@ class View:
         """Return one of STATES. The best view counts: a machine that is cut off sees too little."""
         rung = min((int(one.value) for one in self.all("cluster_state")), default=len(STATES) - 1)
         rows = [*self.consumers().values(), *map(self._disk, self.config.brokers)]
-        ill = any(cell.tone == "bad" for row in rows for cell in row)
-        return STATES[max(rung, ill or not self.heard >= set(self.config.machines))]
+        ill = any(cell.tone == "bad" for row in rows for cell in row) or self._producers_at_fault()
+        return STATES[max(rung, bool(ill) or not self.heard >= set(self.config.machines))]
 
     def troubled(self) -> list[str]:
-        """The machines and consumers with something bad in their rows."""
+        """The machines, consumers and producers with something bad in their rows."""
         rows = (*self.machines().items(), *self.consumers().items(), *self.disks().items())
-        return list(dict.fromkeys(n for n, row in rows if any(c.tone == "bad" for c in row)))
+        names = (n for n, row in rows if any(c.tone == "bad" for c in row))
+        return list(dict.fromkeys((*names, *self._producers_at_fault())))
 
     def alarms(self) -> Iterator[tuple[str, str, str, Advice]]:
         """Yield (cause, where, tone, advice) of each standing alarm, the critical ones first."""
@@ -166,6 +168,38 @@ class View:
             return [runs, UNKNOWN, UNKNOWN]
         records = Cell(f"{self.most('consumer_lag_records', consumer=name):,.0f}")
         return [runs, records, Cell(span(late), "bad" if late > LATE else "")]
+
+    def producers(self) -> Rows:
+        """Return a row for each spool: its relay, the records that wait, the oldest one's age, its
+        fill, and the records set aside or damaged. It needs no word from the cluster.
+        """
+        return {n: row for name in self.config.producers for n, row in self._producer(name).items()}
+
+    def _producer(self, name: str) -> Rows:
+        samples = [one for one in self.sight.samples if one.labels.get("host") == name]
+        values = {one.name.removeprefix(PREFIX): one.value for one in samples}
+        fresh = self.sight.at - values.get("relay_timestamp_seconds", 0) < FRESH
+        if not (fresh and values.get("relay_up", 1)):
+            return {name: [Cell("down", "bad") if samples else UNKNOWN, *[UNKNOWN] * 4]}
+        rows = {}
+        for topic, of in relay.spools(samples).items():
+            age, fill = of["oldest_seconds"], of["used_bytes"] / of["limit_bytes"]
+            lost = of["set_aside_records"] + of["damaged_records"]
+            rows[f"{name} {topic}"] = [
+                Cell("up", "good"),
+                Cell(f"{of['waiting_records']:,.0f}"),
+                Cell(span(age), "bad" if age > relay.OLD else ""),
+                Cell(f"{fill:.0%}", "bad" if fill >= relay.FULL else ""),
+                Cell(f"{lost:,.0f}", "bad" if lost else ""),
+            ]
+        return rows
+
+    def _producers_at_fault(self) -> list[str]:
+        return [
+            name
+            for name in self.config.producers
+            if any(c.tone in ("bad", "unknown") for r in self._producer(name).values() for c in r)
+        ]
 
     def audits(self) -> Rows:
         """What the last audit of each collector found, of how many records, and when."""

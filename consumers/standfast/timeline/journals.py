@@ -98,7 +98,7 @@ def of_system(entry: Mapping[str, Any]) -> Event | None:
         ours = UNITS.fullmatch(unit) and not aide
         return event(at, kind, words.format_map(entry)) if ours else None
     if int(entry["PRIORITY"]) <= 2:
-        line = line_of(entry)
+        line = line_of(entry, own=True)
         if line is None:
             return None
         if not LINE.match(message):  # a script's may hold anything, and the page hangs on a wall

@@ -82,3 +82,15 @@ ladder:
   Guardians that ZooKeeper answers: [none, "{{host}}", "standfast_guardian_informed{@}"]
   Restarts: [none, "{{unit}}", "sum by (unit) (increase(standfast_unit_restarts_total{@}[@]))"]
   Unclean elections: [none, elections, "sum(increase(kafka_unclean_elections_total{@}[@]))"]
+
+producers:
+  Relays down: [wrong, "", 'count(up{@, role="producer"}) - (sum(standfast_relay_up{@}) or vector(0))']
+  Records waiting: [none, "", "sum(standfast_spool_waiting_records{@})"]
+  Set aside: [wrong, "", "sum(standfast_spool_set_aside_records{@})"]
+  Damaged: [wrong, "", "sum(standfast_spool_damaged_records{@})"]
+  Records into the spool: [cps, "{{host}} {{topic}}", "rate(standfast_spool_spooled_total{@}[@])"]
+  Records acknowledged: [cps, "{{host}} {{topic}}", "rate(standfast_spool_acknowledged_total{@}[@])"]
+  Backlog: [none, "{{host}} {{topic}}", "standfast_spool_waiting_records{@}"]
+  Age of the oldest waiting record: [s, "{{host}} {{topic}}", "standfast_spool_oldest_seconds{@}"]
+  Fill: [percentunit, "{{host}} {{topic}}", "standfast_spool_used_bytes{@} / standfast_spool_limit_bytes{@}"]
+  Uptime of the relay: [s, "{{host}}", "standfast_relay_uptime_seconds{@}"]

@@ -147,8 +147,9 @@ def scrape(cluster: Cluster, identity: str) -> dict[str, Any]:
         "static_configs": [
             {
                 "targets": [f"{node.address}:{cluster.ports.metrics}"],
-                "labels": {"job": "standfast", "cluster": cluster.name, "host": name},
+                "labels": {"job": "standfast", "cluster": cluster.name, "host": name}
+                | ({"role": "producer"} if name in cluster.producers else {}),
             }
-            for name, node in cluster.nodes.items()
+            for name, node in cluster.scraped.items()
         ],
     }

@@ -39,7 +39,7 @@ def sight(cluster: Cluster, since: float) -> Sight:
     """
     answers = connect.each(cluster.managed, lambda name: _ask(cluster, name, since))
     sights = {name: one for name, one in answers.items() if isinstance(one, Sight)}
-    own = [one for name, one in sights.items() if name in cluster.nodes]
+    own = [one for name, one in sights.items() if name in cluster.scraped]
     history = next((one for one in sights.values() if one.states), Sight(since, 0))
     alerts = [one for one in history.samples if one.name == "ALERTS"]
     complaints = [str(why) for why in answers.values() if isinstance(why, OSError)]

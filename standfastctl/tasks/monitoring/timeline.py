@@ -50,7 +50,7 @@ def lines(cluster: Cluster, events: Iterable[Event]) -> Iterator[Text]:
         at = time.localtime(one.at)
         if (day := time.strftime("%F (%Z)", at)) != last:
             yield Text(last := day, "bold")
-        everywhere = set(one.hosts) == cluster.nodes.keys()
+        everywhere = set(one.hosts) >= cluster.nodes.keys()
         hosts = "all machines" if everywhere else " ".join(one.hosts) or "Prometheus"
         kind = (f"{one.kind:9}", STYLES.get(one.kind, "dim"))
         yield Text.assemble(time.strftime("%T  ", at), kind, one.sentence, (f"  [{hosts}]", "dim"))

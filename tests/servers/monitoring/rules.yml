@@ -10,12 +10,19 @@ other:
   fires: {'standfast_alarm_active{cause="consumer-mine"}': 1x9}
   silent: {'standfast_alarm_active{cause="away-kafka2"}': 1x9}
 unreachable:
-  fires: {up: 0x9, 'up{host="kafka2"}': 0x9, 'up{cluster="other"}': 1x9}
+  fires: {up: 0x9, 'up{host="kafka2"}': 0x9, 'up{cluster="other"}': 1x9, 'up{host="app1",role="producer"}': 1x9}
   silent: {up: 0x9, 'up{host="kafka2"}': 1x9}
+producer-unreachable:
+  fires: {'up{role="producer"}': 0x9}
+  silent:  # a reboot; a relay that is down has its machine's own alarm; a broker is no producer
+    'up{role="producer"}': 1 0 0 1x6
+    'standfast_relay_up{role="producer"}': 1 stale _ 0x6
+    'up{host="kafka2"}': 0x9
 not-scraped:
   from: 1
   fires: {up: 1x9, node_time_seconds: 0+60x9, standfast_probe_timestamp_seconds: 0x9}
-  silent: {up: 1x9, node_time_seconds: 0+60x9, standfast_probe_timestamp_seconds: 0+60x9, standfast_agent_up: 1 0 0 1x6}
+  silent: {up: 1x9, node_time_seconds: 0+60x9, standfast_probe_timestamp_seconds: 0+60x9, standfast_agent_up: 1 0 0 1x6,
+    'up{host="app1",role="producer"}': 1x9}
 under-replicated:
   fires: {'standfast_broker_replicas{machine="a"}': 9x9, 'standfast_broker_in_sync_replicas{machine="a"}': 8x9}
   silent:  # a roll: one broker after the other
@@ -42,6 +49,21 @@ feed-waits:
   from: 2
   fires: {'standfast_feed_waiting_seconds{cluster="elsewhere"}': 0+60x9}
   silent: {standfast_feed_waiting_seconds: 0 30 0x7}
+feed-spool:  # old, then full, then set aside, then damaged
+  from: 2
+  fires:
+    'standfast_spool_oldest_seconds{job="node"}': 0 60 120 180 0x5
+    'standfast_spool_used_bytes{job="node"}': 0x3 80 99 0x3
+    'standfast_spool_limit_bytes{job="node"}': 100x9
+    'standfast_spool_set_aside_records{job="node"}': 0x5 1 1 0 0
+    'standfast_spool_damaged_records{job="node"}': 0x7 1 1
+  silent:
+    standfast_spool_oldest_seconds: 999x9
+    'standfast_spool_oldest_seconds{job="node"}': 60x9
+    'standfast_spool_used_bytes{job="node"}': 79x9
+    'standfast_spool_limit_bytes{job="node"}': 100x9
+    'standfast_spool_set_aside_records{job="node"}': 0x9
+    'standfast_spool_damaged_records{job="node"}': 0x9
 above-promise:  # the lab promises 50 MB
   from: 3
   fires: {'kafka_received_bytes_total{topic="trades"}': 0 1000 2000 51000000x6}

@@ -18,7 +18,7 @@ from standfast.page.view import DAY, View, utc
 from standfast.timeline.events import event
 from standfastctl.cluster.status.overview import disk_view
 from tests.unit import snapshots_base as captured
-from tests.unit.page_base import CONFIG, sight
+from tests.unit.page_base import CONFIG, producer, sight
 
 UNSEEN = ("unreadable",)  # answers that were cut short on their way to the controller
 
@@ -128,3 +128,34 @@ def test_its_own_machine_alone_raises_an_alarm(
     assert asked(port, "/alerts", ["nonsense"])[0] == 400
     assert asked(port, "/alerts", body)[0] == 200
     assert capfd.readouterr().err == "<2>alarm c: s: d\n<2>over c: it is well again\n"
+
+
+def with_app1(name: str, samples: list[Sample]) -> View:
+    seen = sight(name)
+    others = [one for one in seen.samples if one.labels["host"] != "app1"]
+    return View(replace(CONFIG, producers=("app1",)), replace(seen, samples=others + samples))
+
+
+def test_a_producer_is_shown_while_nothing_else_answers() -> None:
+    samples = producer(900, waiting_records=1200, oldest_seconds=300, used_bytes=12)
+    html = draw.page(replace(CONFIG, producers=("app1",)), Sight(0, 900, samples))
+    cells = '<td class="good">up</td><td class="">1,200</td><td class="bad">5 min</td>'
+    assert f'app1 trades</th>{cells}<td class="">12%</td>' in html
+
+
+@pytest.mark.parametrize(
+    ("samples", "relay"),
+    [
+        (lambda at: [], "unknown"),
+        (lambda at: [sample("relay_up", 0, host="app1")], "down"),
+        (lambda at: producer(at - 61), "down"),
+        (lambda at: producer(at, used_bytes=80), "up"),
+        (lambda at: producer(at, damaged_records=1), "up"),
+    ],
+)
+def test_a_producer_that_is_unread_or_at_fault_is_not_full_health(samples, relay: str) -> None:
+    at = sight("healthy").at
+    assert with_app1("healthy", producer(at)).state() == "full"
+    view = with_app1("healthy", samples(at))
+    assert (view.state(), view.troubled()) == ("degraded", ["app1"])
+    assert [row[0].text for row in view.producers().values()] == [relay]
