@@ -4,7 +4,8 @@
     INVENTORY=inventory/production.yml pyinfra inventory/hosts.py deploy.py
 
 A deploy starts what is not running and restarts nothing that runs: what it stages for a service
-that was healthy before, `fab roll` makes live. `fab plan` shows what both would do.
+that was healthy before, `fab roll` makes live. `fab plan` shows what both would do. Only
+the services of monitors and producers are restarted by the deploy itself.
 """
 
 from pyinfra import host
@@ -20,6 +21,7 @@ from roles import (
     kafka,
     monitor,
     postgresql,
+    producer,
     sets,
     topics,
     zookeeper,
@@ -40,15 +42,19 @@ if "node" in host.groups:
     before.report()
 if "monitor" in host.groups:
     monitor.refuse()
-managed = "node" in host.groups or "monitor" in host.groups
-if managed:
+if "producer" in host.groups:
+    producer.refuse()
+walled = "node" in host.groups or "monitor" in host.groups
+managed = walled or "producer" in host.groups
+if walled:
     firewall.refuse()
+if managed:
     identity.forget()
 
 base.install()
 base.configure()
 
-if managed:
+if walled:
     firewall.configure()
 
 if "database" in host.groups:
@@ -57,6 +63,7 @@ if "database" in host.groups:
 if managed:
     archives.install()
     sets.configure()
+if walled:
     identity.configure()
 
 if "zookeeper" in host.groups and part() is not Part.FILES:
@@ -71,6 +78,9 @@ if "kafka" in host.groups and part() is not Part.FILES:
     if part() is Part.ALL:
         topics.start()
     consumers.start()
+
+if connect.cluster().producers:
+    producer.start()
 
 if connect.cluster().monitors:
     monitor.start()

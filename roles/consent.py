@@ -12,6 +12,7 @@ from pyinfra.api.exceptions import DeployError
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.plan import consent
+from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.connect import allow
 from standfastctl.connect.inventory import SECURING
 
@@ -26,7 +27,11 @@ def require(
     `standfast topics --check` printed, None if it could not ask Kafka.
     """
     topics = json.loads(differences) if differences else None
-    found = consent.needed(cluster, sets, machines, topics, SECURING in os.environ)
+    given(consent.needed(cluster, sets, machines, topics, SECURING in os.environ))
+
+
+def given(found: Sequence[Refusal]) -> None:
+    """Raise DeployError unless ALLOW names each of these changes."""
     if text := allow.missing(found):
         raise DeployError(f"refused, and no host was changed:{text}")
     for one in found:

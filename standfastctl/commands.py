@@ -48,7 +48,7 @@ COMMANDS: dict[str, Command] = {}
 SHARED = {
     "yes": "do not ask for confirmation",
     "json": "print JSON",
-    "without": "leave out machines that are down for days: --without=kafka2,kafka3",
+    "without": "leave out machines that are down for days, or any producer: --without=kafka2,app1",
     "wait": "how long a service may take to become healthy (default: 180)",
     "dry": "show what would be done, and change nothing",
 }

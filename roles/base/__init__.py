@@ -25,7 +25,9 @@ def install() -> None:
         names += ["dbus|dbus-broker"]  # the probe asks systemd over D-Bus
     if "monitor" in host.groups:
         names += ["prometheus", "prometheus-alertmanager"]
-    if host.name in cluster().managed:
+    if "producer" in host.groups:  # no time daemon: the clock is its owner's
+        names += ["python3", "openssl", "prometheus-node-exporter"]
+    if host.name in cluster().walled:
         names += ["python3", "|".join(clock.WAITS)]
         names += ["nftables"] if cluster().firewall else []
     packages(name="Install what is missing", names=names)
@@ -35,7 +37,8 @@ def install() -> None:
 def configure() -> None:
     """Set up what the other roles need: host names, users, kernel settings, the clock."""
     addresses = {name: machine.address for name, machine in cluster().machines.items()}
-    hosts_file(name="Name every machine in /etc/hosts", addresses=addresses)
+    if "producer" not in host.groups:
+        hosts_file(name="Name every machine in /etc/hosts", addresses=addresses)
     if host.name not in cluster().managed:
         return
     base = roles.rendered()["base"]

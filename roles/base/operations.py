@@ -33,7 +33,8 @@ def packages(names: list[str]) -> Iterator[str]:
     if masked := [f"{name}.service" for name in missing if name.startswith("prometheus")]:
         yield f"systemctl mask --quiet --no-reload {' '.join(masked)}"
     for command in apt.packages._inner(packages=missing, update=True, no_recommends=True):
-        yield unlocked(str(command))
+        # needrestart would restart services of the machine's owner.
+        yield unlocked(f"export NEEDRESTART_SUSPEND=1; {command}")
 
 
 @operation()

@@ -25,7 +25,7 @@ def configure() -> None:
     machine = cluster().managed[host.name]
     looks = {one.name: read(one) for one in (*inventory.get_group("node"), host)}
     seen = {name: found for name, found in looks.items() if found is not None}
-    # A monitor may be deployed alone, without the checks of roles/before.py.
+    # A monitor or a producer may be deployed alone, without the checks of roles/before.py.
     if "node" not in host.groups and (found := refusals(seen)):
         raise DeployError(f"refused, and no host was changed: {found[0]}")
     enroll(name="Record which cluster this is", machines=seen)

@@ -12,10 +12,8 @@ from pyinfra.operations import server
 
 import roles
 from roles.sets.facts import read
-from roles.sets.operations import RELOAD, activate
-from standfastctl.cluster.files.render import FileSet
+from roles.sets.operations import activate, or_roll_back
 from standfastctl.cluster.model import Monitor
-from standfastctl.cluster.roll.commands import link
 from standfastctl.connect import cluster
 
 SECONDS = 120
@@ -70,10 +68,3 @@ def check_routes(monitor: str, path: str, user: str) -> str:
         f" sudo {amtool}"
     )
     return f'said=$(runuser -u {user} -- {amtool} 2>&1) || {{ echo "{refusal}" >&2; exit 1; }}'
-
-
-def or_roll_back(wait: str, of: FileSet, good: str) -> str:
-    """Wrap `wait`: if it fails, restart the service on its `good` set, and still fail."""
-    back = f"{link(of.service, good, 'current')} && {RELOAD} && systemctl restart {of.unit}"
-    said = f"echo 'standfast: {of.unit} was rolled back' >&2"
-    return f"( {wait} ) || {{ {back} && {said}; exit 1; }}"

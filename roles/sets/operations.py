@@ -168,3 +168,10 @@ def bring_up(
     if first:
         commands.append(f"{link(wanted.service, wanted.fingerprint, 'good')} && sync")
     return commands
+
+
+def or_roll_back(wait: str, of: FileSet, good: str) -> str:
+    """Wrap `wait`: if it fails, restart the service on its `good` set, and still fail."""
+    back = f"{link(of.service, good, 'current')} && {RELOAD} && systemctl restart {of.unit}"
+    said = f"echo 'standfast: {of.unit} was rolled back' >&2"
+    return f"( {wait} ) || {{ {back} && {said}; exit 1; }}"

@@ -28,7 +28,6 @@ from pydantic import (
 from pydantic_core import PydanticKnownError
 from typing_extensions import TypedDict
 
-from standfastctl.cluster.files.layout import RELAY_RUN
 from standfastctl.cluster.sizes import parse_heap, parse_size
 from standfastctl.paths import PROJECT
 
@@ -221,18 +220,6 @@ def _url(text: str) -> str:
     return text
 
 
-def _listen(text: str) -> str:
-    if re.fullmatch(rf"unix:{RELAY_RUN}/[\w-]{{1,64}}\.sock", text, re.ASCII):
-        return text
-    found = re.fullmatch(r"(?:127\.0\.0\.1|\[::1\]):([1-9][0-9]{3,4})", text)
-    if not (found and 1024 <= int(found[1]) <= 65535):
-        raise ValueError(
-            "must be 127.0.0.1:PORT or [::1]:PORT with a port of 1024 to 65535, or"
-            f" unix:{RELAY_RUN}/NAME.sock"
-        )
-    return text
-
-
 def _some(value: object) -> object:
     if value == []:
         raise ValueError("must name at least one")
@@ -294,8 +281,6 @@ Networks = Annotated[
 ]
 Doors = Annotated[Mapping[str, Networks], BeforeValidator(_doors)]
 Rate = Annotated[Size, Field(ge=LEAST_BARE)]  # bytes a second; one record may have as many
-Spool = Annotated[Size, Field(ge=16 * 10**6)]
-Listen = Annotated[str, AfterValidator(_listen)]
 
 
 @with_config(ConfigDict(strict=True, extra="forbid"))

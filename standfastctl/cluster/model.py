@@ -27,7 +27,7 @@ UNITS = {
 }
 WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
 AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
-RELAY = "relay"  # the service of a producer; its unit and its user are standfast-relay
+RELAY, RELAY_UNIT = "relay", "standfast-relay.service"  # the service that only producers run
 
 # Each field's type below says what an inventory may have there (cluster/fields.py).
 
@@ -143,8 +143,8 @@ class Producer:
     name: str
     address: fields.Address
     topics: fields.Topics
-    spool: fields.Spool = 10**9
-    listen: fields.Listen = "127.0.0.1:8470"
+    spool: fields.Size = 10**9
+    listen: fields.Text = "127.0.0.1:8470"
 
     @property
     def port(self) -> int | None:
@@ -491,7 +491,9 @@ class Cluster:
         return [*UNITS, *self.consumers]
 
     def units(self, machine: str) -> dict[str, str]:
-        """Return a node's units by service, in a roll's order; {} for other machines."""
+        """Return a node's or a producer's units by service, in a roll's order; {} for others."""
+        if machine in self.producers:
+            return {"alert": UNITS["alert"], "metrics": UNITS["metrics"], RELAY: RELAY_UNIT}
         if machine in self.witnesses:
             return {name: UNITS[name] for name in WITNESSED}
         if machine not in self.hosts:

@@ -108,8 +108,8 @@ def begin(doing: str) -> Cluster:
     """Begin a command: load the inventory, print what it acts on, and enter a lab's network.
 
     `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
-    operator's identity cannot be made, or a machine that --without names can be reached. It never
-    makes an authority.
+    operator's identity cannot be made, or a machine that --without names can be reached and is no
+    producer. It never makes an authority.
     """
     quick.start()
     found = cluster()
@@ -134,6 +134,7 @@ def begin(doing: str) -> Cluster:
             enter(found.lab)
         except LabError as error:
             die(str(error))
-    if found.without and (there := ssh.answer(found, found.without)):
+    off = found.without - found.producers.keys()  # an application's machine may be left out anyhow
+    if off and (there := ssh.answer(found, off)):
         die(f"{', '.join(there)} can be reached: --without is for a machine that is off")
     return found

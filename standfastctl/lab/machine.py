@@ -256,9 +256,9 @@ class Lab:
         return base
 
     def _furnish(self, name: str, base: Path) -> None:
-        """Give a host that has no disk yet the layer with Java and Python."""
-        link = self.plan.layer_of(name)
-        if not self.plan.disk_of(name).exists() and not link.is_symlink():
+        """Give a host that has no disk yet the layer with Java and Python; never a producer."""
+        link, java = self.plan.layer_of(name), self.plan.machine(name).java
+        if java and not self.plan.disk_of(name).exists() and not link.is_symlink():
             link.parent.mkdir(exist_ok=True)
             link.symlink_to(packages.installed(base, self.say))
 

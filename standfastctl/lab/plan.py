@@ -23,14 +23,15 @@ HOSTS_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")
 
 @dataclass(frozen=True)
 class Machine:
-    """One host: its name, its address, the size in bytes of the file system on its disk, and
-    whether it is as lab/hardened.py makes one.
+    """One host: its name, its address, the size in bytes of the file system on its disk,
+    whether it is as lab/hardened.py makes one, and whether it may begin with Java installed.
     """
 
     name: str
     address: ipaddress.IPv4Address
     disk: int
     hardened: bool = False
+    java: bool = True
 
     @property
     def door(self) -> tuple[str, int]:
@@ -145,7 +146,7 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
                         f"{source}: {section}.{host}",
                         f"name or address is taken by {other.name} ({other.address})",
                     )
-            machines.append(machine)
+            machines.append(replace(machine, java=section != "producers"))
     if not machines:
         raise Usage(f"{source}: hosts", "names no host")
     hardened = inventory.get("hardened")

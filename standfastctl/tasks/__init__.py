@@ -22,18 +22,22 @@ WIDE = 120  # columns, where there is no terminal
 T = TypeVar("T")
 
 
-def render(cluster: Cluster, build: bool = True) -> dict[str, list[FileSet]]:
-    """Render the sets of every host and witness that is not down for days. Raises BuildError or
-    OSError if an archive or a password file is missing. `build` is that of `artifacts`.
+def render(
+    cluster: Cluster, build: bool = True, producers: bool = False
+) -> dict[str, list[FileSet]]:
+    """Render the sets of every node that is not down for days, and with `producers` theirs too.
+    Raises BuildError or OSError if an archive or a password file is missing. `build` is that of
+    `artifacts`.
     """
     archives = artifacts(cluster, build)
-    return {n: file_sets(cluster, v, archives) for n, v in cluster.present.items()}
+    machines = cluster.there(cluster.scraped) if producers else cluster.present
+    return {n: file_sets(cluster, v, archives) for n, v in machines.items()}
 
 
-def rendered(cluster: Cluster) -> dict[str, list[FileSet]]:
+def rendered(cluster: Cluster, producers: bool = False) -> dict[str, list[FileSet]]:
     """As render, but exits with 1 and the error's sentence where something is missing."""
     try:
-        return render(cluster)
+        return render(cluster, producers=producers)
     except (BuildError, OSError) as error:
         connect.die(str(error))
 

@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from standfastctl import connect, deployer
 from standfastctl.cluster.model import Cluster
-from standfastctl.connect import allow
+from standfastctl.connect import allow, ssh
 from standfastctl.errors import RemoteError
 
 PART = "STANDFAST_PART"
@@ -41,18 +41,34 @@ def deploy(
 ) -> None:
     """Deploy on every machine, or `only` on some. `voters` is a step of `standfastctl move-voter`
     (cluster.voters.between). With `quiet`, print only on failure. Raises OSError if the deploy
-    fails. The monitors are always deployed too, and their failure stops nothing.
+    fails. Monitors and producers are deployed too, and their failure stops nothing.
     """
-    if monitors := list(cluster.there(cluster.monitors)):
-        try:  # monitors first: one may hold the database that a new host must reach
-            _run(cluster, monitors, voters, True, part)
+
+    def attempt(names: Sequence[str], what: str) -> None:
+        try:
+            if names:
+                _run(cluster, names, voters, True, part)
         except OSError:
-            print(
-                "standfast: it goes on without the monitor; later: standfastctl deploy",
-                file=sys.stderr,
-            )
-    others = [name for name in cluster.there(cluster.machines) if name not in monitors]
+            later = "later: standfastctl deploy"
+            print(f"standfast: it goes on without {what}; {later}", file=sys.stderr)
+
+    # Monitors first: one may hold the database that a new host must reach.
+    attempt(list(cluster.there(cluster.monitors)), "the monitor")
+    apart = {*cluster.monitors, *cluster.producers}
+    others = [name for name in cluster.there(cluster.machines) if name not in apart]
     _run(cluster, only or others, voters, quiet, part)
+    if part is not Part.FILES and not voters:  # last: a relay needs its ACLs
+        down = silent_producers(cluster)
+        attempt([name for name in cluster.there(cluster.producers) if name not in down], "a relay")
+
+
+def silent_producers(cluster: Cluster) -> list[str]:
+    """Return the producers that do not answer, and say that the task goes on without them."""
+    names = cluster.there(cluster.producers)
+    down = sorted(names.keys() - set(ssh.answer(cluster, names)))
+    for name in down:
+        print(f"standfast: {name} is down; when it is back: standfastctl deploy", file=sys.stderr)
+    return down
 
 
 def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part: Part) -> None:

@@ -19,6 +19,7 @@ from standfast.collect.config import tls
 from standfast.errors import Failure, UserError
 from standfast.sinks.postgresql import PostgresSink
 from standfastctl import connect
+from standfastctl.cluster.files.layout import SPOOLS
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster, Machine, PostgresqlSink
@@ -49,6 +50,8 @@ def look(cluster: Cluster, machine: Machine, sets: Sequence[FileSet]) -> Seen:
     """
     survey = {"programs": preflight.EXECUTABLE, "address": machine.address}
     asked = {**look_at.asked(machine, sets), "survey": survey}
+    if machine.name in cluster.producers:
+        asked["disks"] = [SPOOLS]
     texts = (WITH_LOOK, ask.LOOK.read_text(), SURVEY, json.dumps(asked))
     try:
         command = "python3 -c %s %s %s %s"

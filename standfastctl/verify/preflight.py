@@ -35,14 +35,15 @@ GROUPS = ("ssh", "machine", "there", "network", "noted")
 
 
 class Preflight:
-    """Asks the hosts and witnesses, one thing after the other, each of all at once.
+    """Asks the nodes and producers, one thing after the other, each of all at once.
 
     `results` are the cells of the table. `lost` says why a machine cannot be asked any more.
     """
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.sets = {name: file_sets(cluster, v, UNBUILT) for name, v in cluster.present.items()}
+        self.machines = cluster.there(cluster.scraped)
+        self.sets = {name: file_sets(cluster, v, UNBUILT) for name, v in self.machines.items()}
         self.results: list[Result] = []
         self.lost: dict[str, OSError] = {}
         self.seen: dict[str, Seen] = {}
@@ -52,6 +53,11 @@ class Preflight:
         self.controller()
         self.network()
         self.results.sort(key=lambda result: GROUPS.index(result.group))
+
+    @property
+    def nodes(self) -> dict[str, Seen]:
+        """The hosts and witnesses that were seen."""
+        return {name: seen for name, seen in self.seen.items() if name in self.cluster.nodes}
 
     def cell(self, group: str, check: str, name: str, found: Iterable[Finding] | OSError) -> None:
         """Add a cell: what was found, or why nothing could be."""
@@ -108,7 +114,7 @@ class Preflight:
 
     def look(self) -> None:
         """Look at each machine from the inside."""
-        of = self.cluster.present
+        of = self.machines
         there = [name for name in of if name not in self.lost]
         looks = connect.each(
             there, lambda name: ground.look(self.cluster, of[name], self.sets.get(name, []))
@@ -124,9 +130,11 @@ class Preflight:
 
     def checks(self) -> None:
         """Judge what was seen."""
-        of = self.cluster.present
+        of = self.machines
         on: dict[str, Iterable[str]] = {
-            "nodes": of,
+            "all": of,
+            "nodes": self.cluster.present,
+            "producers": self.cluster.there(self.cluster.producers),
             "hosts": self.cluster.there(self.cluster.hosts),
         }
         for check in CHECKS:
@@ -134,9 +142,10 @@ class Preflight:
                 lost = self.lost.get(name)
                 found = lost or check.judge(self.cluster, of[name], self.seen[name])
                 self.cell(check.group, check.label, name, found)
-        clocks = connect.each(self.seen, lambda name: machines.clock(self.cluster, of[name]))
+        clocks = connect.each(self.nodes, lambda name: machines.clock(self.cluster, of[name]))
         known = {name: clock for name, clock in clocks.items() if isinstance(clock, ClockSeen)}
-        for name, clock in {**clocks, **self.lost}.items():
+        lost_clocks = {n: why for n, why in self.lost.items() if n not in self.cluster.producers}
+        for name, clock in {**clocks, **lost_clocks}.items():
             found = clock if isinstance(clock, OSError) else machine_health.clock(name, known)
             self.cell("machine", "clock within 0.5 s", name, found)
 
@@ -145,7 +154,7 @@ class Preflight:
         there = {n: s.machine for n, s in self.seen.items() if s.machine.set_of("base").installed}
         label = "the files that this controller has"
         try:
-            sets = tasks.render(self.cluster) if there else {}
+            sets = tasks.render(self.cluster, producers=True) if there else {}
         except BuildError as error:
             found = [Finding("archives", "built here", str(error), "standfastctl plan builds them")]
             self.cell("noted", label, "cluster", found)
@@ -156,7 +165,7 @@ class Preflight:
     def network(self) -> None:
         """Try the ports between the machines, and the databases."""
         cluster = self.cluster
-        for name, knocks in ground.knocks(cluster, self.seen).items():
+        for name, knocks in ground.knocks(cluster, self.nodes).items():
             for label, mine in (
                 ("the others reach it", False),
                 ("this controller reaches it", True),

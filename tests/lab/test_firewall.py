@@ -42,7 +42,7 @@ def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster
     tried = [
         (source, name, port)
         for source in declared
-        for name in cluster.managed
+        for name in cluster.walled
         for port in (22, 8080, *vars(ports).values(), *Monitor.ports.values())
     ]
 

@@ -21,6 +21,7 @@ from standfastctl.cluster.files.templating import as_yaml, environment
 from standfastctl.cluster.files.unitfile import quoted
 from standfastctl.cluster.model import (
     RELAY,
+    RELAY_UNIT,
     Cluster,
     Collector,
     Host,
@@ -40,6 +41,7 @@ from standfastctl.cluster.settings import values as settings
 from standfastctl.cluster.settings.protocol import newest
 from standfastctl.paths import PROJECT
 
+PRODUCERS = "producers.toml"  # among the files of "topics", if there are producers
 KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to read aloud
 
 
@@ -272,6 +274,9 @@ class _Renderer:
             owner=subject(cluster.name, "kafka") if cluster.stage == Stage.SECURE else "",
             grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
         )  # fmt: skip
+        if cluster.producers:
+            listed = {PRODUCERS: self.text("topics", f"topics/{PRODUCERS}")}
+            found = replace(found, files={**found.files, **listed})
         if not passwords:
             return found
         own = "passwords.toml"
@@ -330,8 +335,8 @@ class _Renderer:
 
     def producer(self, machine: Producer) -> list[FileSet]:
         relay = self.set_of(
-            RELAY, "standfast-relay", "producer.properties", "standfast-relay.service",
-            machine=machine, settings=settings.producer_settings(self.cluster, machine.name),
+            RELAY, "standfast-relay", "producer.properties", RELAY_UNIT,
+            machine=machine, settings=settings.producer_settings(self.cluster, RELAY),
         )  # fmt: skip
         return [self.users(producer=True), self.alert(machine), self.metrics(machine), relay]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from standfastctl.cluster.inventory.check_references import check_name, check_topics
 from standfastctl.cluster.inventory.draft import Draft
-from standfastctl.cluster.model import RELAY
 
 
 def check_applications(d: Draft) -> None:
@@ -46,20 +45,3 @@ def check_applications(d: Draft) -> None:
                 )
         if begin:
             ids.setdefault(begin, path)
-
-
-def check_producers(d: Draft) -> None:
-    """Add the producers' problems to the draft."""
-    if d.producers and RELAY in d.consumers:
-        d.problem(f"consumers.{RELAY}", f"{RELAY} is the service of `producers`; take another name")
-    for name, producer in d.producers.items():
-        path = f"producers.{name}"
-        check_name(d, name, path, "it names the relay's certificate")
-        for section in ("consumers", "applications"):
-            if name in d.entries(section):
-                d.problem(path, f"{name} is taken by {section}.{name}: each has its own identity")
-        if producer is None:
-            continue
-        check_topics(d, producer.topics, f"{path}.topics")
-        if d.ports and producer.port == d.ports.metrics:
-            d.problem(f"{path}.listen", f"{producer.port} is taken by ports.metrics")

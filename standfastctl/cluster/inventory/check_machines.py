@@ -8,7 +8,8 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import TypeVar
 
-from standfastctl.cluster.inventory.check_applications import check_applications, check_producers
+from standfastctl.cluster.inventory.check_applications import check_applications
+from standfastctl.cluster.inventory.check_producers import check_producers
 from standfastctl.cluster.inventory.check_references import check_references
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.sizes import parse_heap
@@ -23,7 +24,7 @@ K = TypeVar("K")
 
 
 def check(d: Draft) -> None:
-    """Add the problems of the machines, servers, alert, references and applications."""
+    """Add the problems of the machines, servers, alert, references, applications, producers."""
     _machines(d)
     _voters(d)
     _racks(d)

@@ -1,5 +1,5 @@
-"""The changes that delete records or shut out a live peer. A deploy makes one only if ALLOW names
-it, so that an out-of-date inventory cannot do so unnoticed. Pure.
+"""The changes that delete or strand records, or shut out a live peer. A deploy makes one only if
+ALLOW names it, so that an out-of-date inventory cannot do so unnoticed. Pure.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen, texts
+from standfastctl.cluster.plan import producers
 from standfastctl.cluster.plan.deployed import Deployed, Topics, deployed, recorded_changes
 from standfastctl.cluster.plan.fold import folded
 from standfastctl.cluster.plan.refused import LISTENER, Refusal
@@ -96,6 +97,8 @@ def needed(
         *_of_brokers(before, changes),
         *(_dropped(cluster, before, UNASKED) if topics is None else ()),
         *_of_peers(cluster, sets, machines, before, securing),
+        *producers.dropped(cluster, machines),
+        *producers.revoked(cluster, machines),
     )
     return folded(dict.fromkeys(found))
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from standfastctl.cluster.files.entrances import LOOPBACK
 from standfastctl.cluster.files.layout import DATA, KAFKA, SETS
 from standfastctl.cluster.files.render import FileSet
-from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.model import RELAY, RELAY_UNIT, UNITS, Cluster
 from standfastctl.cluster.observed.look_at import LOST, PLACES
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.refused import Refusal
@@ -52,7 +52,17 @@ def _of_machine(
                 why = "another program listens there, and a JVM whose agent cannot does not start"
                 instead = f"name another port as ports.{server}_agent"
                 yield f"{x.address}:{port}", x.program, f"{server}'s agent", why, instead
-    listeners = [x for x in machine.listeners if x.address in (cluster.nodes[name].address, "*")]
+    if producer := cluster.producers.get(name):  # at every deploy: `listen` may change
+        own, at = machine.processes.get(RELAY_UNIT), producer.listen.rpartition(":")[0].strip("[]")
+        for x in machine.listeners:
+            if (
+                x.port == producer.port
+                and x.address in (at, "*")
+                and not (own and own.pid == x.pid)
+            ):
+                why, instead = "another program listens there", f"change producers.{name}.listen"
+                yield producer.listen, x.program or "in use", f"the {RELAY}", why, instead
+    listeners = [x for x in machine.listeners if x.address in (cluster.managed[name].address, "*")]
     for s in new:
         unit = s.unit or ""
         link = machine.links.get(s.links.get(unit, "")) or ""

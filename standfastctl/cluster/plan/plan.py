@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from difflib import unified_diff
 from typing import Any
@@ -13,7 +13,7 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.look_at import WALL
 from standfastctl.cluster.observed.seen import BARE, Snapshot, texts
-from standfastctl.cluster.plan import consent, last_stand, left_alone, occupied, upgrade
+from standfastctl.cluster.plan import consent, last_stand, left_alone, occupied, producers, upgrade
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.refused import Refusal, refusals
@@ -23,7 +23,7 @@ from standfastctl.cluster.renewal.folder import exists
 from standfastctl.cluster.renewal.membership import mismatches, revoking_nobody
 from standfastctl.cluster.roll.due import not_staged
 from standfastctl.cluster.roll.without import held_back
-from standfastctl.cluster.security.identities import of_machine
+from standfastctl.cluster.security.identities import Identity, of_machine
 from standfastctl.cluster.settings import values as settings
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.cluster.words import listed
@@ -80,11 +80,21 @@ class Plan:
 
 
 def plan(
-    cluster: Cluster, sets: Sets, seen: Snapshot, topics: Topics, allowed: Collection[str] = ()
+    cluster: Cluster,
+    sets: Sets,
+    every: Snapshot,
+    topics: Topics,
+    allowed: Collection[str] = (),
+    spools: Mapping[str, producers.Unlisted] | None = None,
 ) -> Plan:
-    """Make the plan. `topics` is how the cluster's topics differ from the inventory's."""
-    staged = {n: any(s.staged for s in m.sets.values()) for n, m in seen.machines.items()}
-    bare = [n for n in sets if not staged.get(n, seen.unasked.get(n) != BARE)]
+    """Make the plan. `every` shows nodes and producers. `topics` is how the cluster's topics differ
+    from the inventory's. `spools` is by producer.
+    """
+    staged = {n: any(s.staged for s in m.sets.values()) for n, m in every.machines.items()}
+    bare = [n for n in sets if not staged.get(n, every.unasked.get(n) != BARE)]
+    nodes = {n: m for n, m in every.machines.items() if n not in cluster.producers}
+    seen = replace(every, machines=nodes)
+    relays = [(name, every.machines[name], of) for name, of in (spools or {}).items()]
     unset = [
         {"topic": name, "kind": "unset", "what": what, "found": of.own[what], "expected": ""}
         for name, what in removed(cluster, seen.machines)
@@ -92,18 +102,19 @@ def plan(
     ]
     topics = [*topics, *unset]
     risky = consent.needed(cluster, sets, seen.machines, topics)
-    others = (*mismatches(cluster, seen.machines), *revoking_nobody(cluster, seen.machines))
+    risky += [one for relay in relays for one in producers.dropped_topics(*relay)]
+    others = (*mismatches(cluster, every.machines), *revoking_nobody(cluster, seen.machines))
     refused = (
         *(Refusal((), one.key, "the machines'", "this one", one.what, one.do) for one in others),
         *last_stand.refusals(cluster, seen),
-        *occupied.refusals(cluster, sets, seen.machines),
+        *occupied.refusals(cluster, sets, every.machines),
         *refusals(cluster, sets, seen.machines, topics),
     ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
     rolled = steps(cluster, sets, seen)
     return Plan(
         install=tuple(bare),
-        files=tuple(_files(sets, seen, bare)),
-        mends=tuple(_mends(cluster, sets, seen, bare)),
+        files=tuple(_files(sets, every, bare)),
+        mends=tuple(_mends(cluster, sets, every, bare)),
         topics=(
             *(
                 _topic(cluster, c)
@@ -122,6 +133,7 @@ def plan(
                 if r.allow in allowed
             ),
             *left_alone.notes(cluster, seen),
+            *(note for relay in relays for note in producers.stranded(*relay)),
             *_upgrade(seen, rolled),
             *_waiting(cluster, seen, rolled),
         ),
@@ -159,7 +171,10 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
     for host, machine in seen.machines.items():
         if machine.firewall and not machine.firewall.holds and host not in bare:
             found.append(Mend((host,), "the firewall: its rules are loaded"))
-        if machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
+        if host in cluster.producers:
+            for unit in producers.restarts(sets[host], machine):
+                found.append(Mend((host,), f"{unit}: is restarted at once, with its new files"))
+        elif machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
             found.append(Mend((host,), "the firewall: is taken away, the inventory has none"))
         for wanted in sets[host] if host not in bare else []:
             here = machine.set_of(wanted.service)
@@ -171,7 +186,7 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
             if not machine.runs(wanted.unit):
                 if here.good is None:
                     found.append(Mend((host,), f"{wanted.unit}: is started for the first time"))
-                elif here.current == wanted.fingerprint:
+                elif here.current == wanted.fingerprint or host in cluster.producers:
                     found.append(Mend((host,), f"{wanted.unit}: does not run, and is started"))
             if here.good is not None and not machine.is_enabled(wanted.unit):
                 found.append(Mend((host,), f"{wanted.unit}: is started at boot again"))
@@ -183,13 +198,17 @@ def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[M
         return []
     signs, now = authorities(cluster.security.authority), datetime.fromtimestamp(seen.at, UTC)
     return [
-        Mend((host,), f"identity {identity.name}: {why}; it is made anew")
+        Mend((host,), f"identity {identity.name}: {why}; it is made anew{_restarted(identity)}")
         for host, machine in seen.machines.items()
         if host not in bare
         for identity, why in due(
-            of_machine(cluster, cluster.nodes[host]), machine.identities, signs, now
+            of_machine(cluster, cluster.managed[host]), machine.identities, signs, now
         ).items()
     ]
+
+
+def _restarted(identity: Identity) -> str:
+    return f", and {identity.restarts} is restarted" if identity.restarts else ""
 
 
 def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:

@@ -7,17 +7,18 @@ apply to a running cluster are in cluster.health.machines.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from standfastctl.cluster.files.hosts_file import with_machines
-from standfastctl.cluster.files.layout import DATA, KAFKA, PROGRAMS, ZOOKEEPER
+from standfastctl.cluster.files.layout import DATA, KAFKA, PROGRAMS, SPOOLS, ZOOKEEPER
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health import machines as health
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.model import Cluster, Host, Machine, Witness
+from standfastctl.cluster.model import Cluster, Host, Machine, Producer, Witness
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.refused import Refusal
+from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import listed
 
 TMP = "/tmp"
@@ -96,7 +97,7 @@ def address(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def _section(machine: Machine) -> str:
-    kinds = {Host: "hosts", Witness: "witnesses"}
+    kinds = {Host: "hosts", Witness: "witnesses", Producer: "producers"}
     return kinds.get(type(machine), "databases")
 
 
@@ -114,6 +115,22 @@ def room(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 def file_system(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
     """Return a finding if the file system might lose flushed data."""
     return health.file_system(DATA, seen.machine)
+
+
+def spools(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return findings if the disk cannot hold a producer's spools, or might lose flushed data."""
+    assert isinstance(machine, Producer)
+    here, needed = seen.machine.disks[SPOOLS], machine.spool * len(machine.topics)
+    look = f"mount a disk with ext4 or XFS at {SPOOLS}"
+    found = [
+        replace(one, look=look) if one.settable and one.found == here.kind else one
+        for one in health.file_system(SPOOLS, seen.machine)
+    ]
+    if (room := here.free + here.used) < needed:
+        expected = f"room for {len(machine.topics)} x {show_size(machine.spool)}"
+        look += f", or lower producers.{machine.name}.spool"
+        found.append(Finding(SPOOLS, expected, show_size(room), look))
+    return found
 
 
 # --- what is there already ---
@@ -216,22 +233,25 @@ class Check:
     group: str
     label: str
     judge: Judge
-    on: Literal["nodes", "hosts"] = "nodes"
+    on: Literal["all", "nodes", "hosts", "producers"] = "nodes"
 
 
 CHECKS = (
-    Check("machine", "a release with its Python", lambda c, m, s: health.versions(s.machine)),
-    Check("machine", "packages can be installed", packages),
-    Check("machine", "the inventory's address", address),
-    Check("machine", "programs run where they are put", runs_programs),
+    Check(
+        "machine", "a release with its Python", lambda c, m, s: health.versions(s.machine), "all"
+    ),
+    Check("machine", "packages can be installed", packages, "all"),
+    Check("machine", "the inventory's address", address, "all"),
+    Check("machine", "programs run where they are put", runs_programs, "all"),
     Check("machine", "namespaces for the units' sandbox", sandbox),
     Check("machine", "clock synchronised", lambda c, m, s: health.synchronised(s.machine)),
     Check("machine", "disk as large as declared", large_enough, "hosts"),
     Check("machine", "room for what is promised", room, "hosts"),
     Check("machine", "ext4 or XFS, with barriers", file_system, "hosts"),
-    Check("there", "units, ports and places free", others),
+    Check("machine", "a disk fit for the spools", spools, "producers"),
+    Check("there", "units, ports and places free", others, "all"),
     Check("there", "no data of another cluster", data),
-    Check("noted", "apt is free", installing),
+    Check("noted", "apt is free", installing, "all"),
     Check("noted", "programs run in /tmp", temporary),
     Check("noted", "one firewall", lambda c, m, s: health.other_firewalls(c, s.machine)),
     Check("noted", "files for others to read", umask),

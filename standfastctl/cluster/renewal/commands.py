@@ -16,6 +16,7 @@ from standfastctl.cluster.security.identities import OWN, Identity
 
 REQUEST = re.compile(r"-----BEGIN CERTIFICATE REQUEST-----[^-]+-----END CERTIFICATE REQUEST-----\n")
 KEY = ".key"  # the new key's file until its certificate arrives
+RESTART = 20  # seconds to wait for a unit's restart; systemd finishes it regardless
 
 
 def ask(identities: Iterable[Identity]) -> str:
@@ -46,12 +47,22 @@ def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
         # The certificate last: a client may use it at once.
         commands += _replace(one, {**beside, OWN: certificate})
         commands.append(f"rm {IDENTITIES}/{one.name}/{KEY}")
-    return sh(*commands)
+    return sh(*commands, *_restart(one for one, _, _ in signed))
 
 
 def trust(files: Mapping[Identity, Mapping[str, str]]) -> str:
     """Replace the identities' trust files, and leave their keys and certificates as they are."""
-    return sh(*(line for one, beside in files.items() for line in _replace(one, beside)))
+    replaced = (line for one, beside in files.items() for line in _replace(one, beside))
+    return sh(*replaced, *_restart(files))
+
+
+def _restart(identities: Iterable[Identity]) -> list[str]:
+    """Restart what reads its files only once. It is part of the command that replaces them, so that
+    an interrupted caller cannot leave it out. A unit that is missing or fails is no error here: the
+    deploy that would fix it comes later.
+    """
+    units = (one.restarts for one in identities if one.restarts)
+    return [f"(timeout {RESTART} systemctl try-restart {unit} || true)" for unit in units]
 
 
 def _replace(one: Identity, files: Mapping[str, str]) -> Iterator[str]:

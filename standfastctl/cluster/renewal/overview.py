@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 
-from standfastctl.cluster.model import Cluster, Host, Monitor, Node
+from standfastctl.cluster.model import Cluster, Host, Managed
 from standfastctl.cluster.renewal.certificates import expires_first, loaded, rootless
 from standfastctl.cluster.security.identities import CLUSTER
 
@@ -45,7 +45,7 @@ class Held:
         return all(serial == self.serial for serial in self.servers.values())
 
 
-def listeners(cluster: Cluster, node: Node | Monitor) -> dict[str, tuple[str, ...]]:
+def listeners(cluster: Cluster, node: Managed) -> dict[str, tuple[str, ...]]:
     """Return where a machine's servers present certificates: "address:port" by identity.
     ZooKeeper's peer port is left out, since the same process serves the election port.
     """

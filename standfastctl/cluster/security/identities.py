@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from standfastctl.cluster.model import Cluster, Host, Managed, Monitor, Producer
+from standfastctl.cluster.model import RELAY, RELAY_UNIT, Cluster, Host, Managed, Monitor, Producer
 from standfastctl.cluster.settings.values import FEED
 
 CLUSTER, APPLICATIONS = "cluster", "applications"
@@ -23,6 +23,7 @@ BELIEVE_BOTH = ("kafka", "metrics", MONITORING)
 class Identity:
     """A key and its certificate. `name` is its folder's name, and `common` its subject's CN. `user`
     runs the programs that use it. `address` is where they serve, or "" for pure clients.
+    `restarts` is a unit that reads the files only once, and is restarted whenever they change.
     """
 
     name: str
@@ -31,6 +32,7 @@ class Identity:
     user: str
     address: str = ""
     authority: str = CLUSTER
+    restarts: str = ""
 
     @property
     def subject(self) -> str:
@@ -65,7 +67,8 @@ def of_machine(cluster: Cluster, node: Managed) -> list[Identity]:
     user = "standfast-metrics"
     metrics = Identity("metrics", "metrics", cluster.name, user, node.address, APPLICATIONS)
     if isinstance(node, Producer):
-        return [replace(application(cluster, node.name), user="standfast-relay"), metrics]
+        own = application(cluster, node.name)
+        return [replace(own, name=RELAY, user="standfast-relay", restarts=RELAY_UNIT), metrics]
     found = [Identity("root", "operator", cluster.name, "root")]
     if node.name in cluster.voters:
         found.append(Identity("zookeeper", "zookeeper", cluster.name, "zookeeper", node.address))

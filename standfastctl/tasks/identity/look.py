@@ -28,11 +28,11 @@ Shown = Mapping[str, Mapping[str, str]]
 
 def everything(cluster: Cluster, processes: bool = True) -> tuple[list[Held], dict[str, str]]:
     """Return all certificates, this controller's first, and by machine why it could not be asked.
-    With `processes`, also check that each consumer has read its own, which takes some seconds.
+    With `processes`, also check that each consumer and relay has read its own, which is slow.
     """
     seen = ask_machines(cluster)
     serve = servers(cluster, seen.machines)
-    needs = machines.look(cluster, seen.machines.keys() & cluster.nodes.keys() if processes else ())
+    needs = machines.look(cluster, filter(cluster.units, seen.machines) if processes else ())
     now, unasked = datetime.now(UTC), dict(seen.unasked)
     found = here(cluster, now) + elsewhere(cluster, seen, now)
     for other in membership.mismatches(cluster, seen.machines):

@@ -45,6 +45,10 @@ def patch(host: str, yes: bool, wait: int) -> int:
 
 def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> int:
     cluster = connect.begin(task)
+    if host in cluster.producers:
+        connect.die(
+            f"{task}: {host} is an application's machine: that is left to its owner", code=2
+        )
     if host != ALL and host not in cluster.present:
         known = ", ".join([*cluster.present, ALL])
         connect.die(f"{task}: {host}: no such machine; there are {known}", code=2)

@@ -8,6 +8,7 @@ on the new machine's disk tells it from the old one; that record is removed last
 from __future__ import annotations
 
 import json
+import os
 import shlex
 import subprocess
 import sys
@@ -29,13 +30,14 @@ from standfastctl.cluster.replace import decide
 from standfastctl.cluster.replace.route import Route, Wait, command, hopeless, route
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.words import listed, places
+from standfastctl.connect.inventory import WITHOUT
 from standfastctl.errors import RemoteError, ending
 from standfastctl.paths import PROJECT
 from standfastctl.queries import ask
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit import refill
 from standfastctl.tasks.audit.screen import show
-from standfastctl.tasks.deploy import Part, deploy
+from standfastctl.tasks.deploy import Part, deploy, silent_producers
 from standfastctl.tasks.lock import Lock, me
 from standfastctl.tasks.reassignment.throttle import lift, rate_of, throttled
 from standfastctl.tasks.recovery import ensemble, rejoin, rescue
@@ -58,6 +60,9 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
     for name in names:
         if name in cluster.databases:
             why = "is a database's machine, and PostgreSQL's own backup is what brings it back"
+            connect.die(f"replace: {name} {why}", code=2)
+        if name in cluster.producers:
+            why = "is a producer: a deploy brings it back (docs/producers.md#replace-a-machine)"
             connect.die(f"replace: {name} {why}", code=2)
         ensemble.chosen(cluster, "replace", name, cluster.present)
     limit, again = rate_of("replace", rate), command(names, cluster.without, discard)
@@ -262,5 +267,7 @@ class Replacement:
         return code
 
     def verify(self) -> int:
-        """`make verify`; returns its exit code."""
-        return subprocess.run([sys.executable, "-m", "standfastctl.verify"], cwd=PROJECT).returncode
+        """`make verify`, without the producers that are down; returns its exit code."""
+        away = ",".join([*self.cluster.without, *silent_producers(self.cluster)])
+        command = [sys.executable, "-m", "standfastctl.verify"]
+        return subprocess.run(command, cwd=PROJECT, env={**os.environ, WITHOUT: away}).returncode

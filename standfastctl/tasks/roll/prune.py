@@ -39,8 +39,8 @@ def main(yes: bool) -> int:
         wrong |= {name: f"{name}: {why}" for name, why in unasked.items()}
         if not there:
             print("nothing more to remove")
-        elif cluster.without:
-            print(f"what was put aside stays until {listed(sorted(cluster.without))} is back")
+        elif away := sorted(cluster.without - cluster.producers.keys()):
+            print(f"what was put aside stays until {listed(away)} is back")
         elif ill:
             wrong["aside"] = f"what was put aside stays while the cluster is ill: {ill[0]}"
         elif _agreed(there, yes):

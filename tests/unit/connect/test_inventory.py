@@ -68,7 +68,7 @@ def test_a_machine_that_answers_is_not_left_out(
     )
     monkeypatch.setattr(ssh, "way", lambda _, name: (f"{name}.example", 2222, False))
     assert connect.begin("roll").without == {"kafka2"}
-    assert "kafka1 kafka3 witness1 witness2 db1, without kafka2\n" in capfd.readouterr().err
+    assert "kafka1 kafka3 witness1 witness2 db1 app1, without kafka2\n" in capfd.readouterr().err
     for place in ("kafka2.example:2222", "198.18.0.12:9092", "198.18.0.12:2181"):
         answering[:] = [place]
         connect.begin.cache_clear()
@@ -90,3 +90,9 @@ def test_outside_a_checkout_there_is_no_default_inventory(monkeypatch, capsys):
         connect.cluster()
     assert end.value.code == 2
     assert "--inventory FILE, or make one: standfastctl init" in capsys.readouterr().err
+
+
+def test_a_producer_may_be_left_out_although_it_answers(monkeypatch):
+    without(monkeypatch, "app1")
+    monkeypatch.setattr(ssh, "answer", lambda _, names: list(names))
+    assert connect.begin("deploy to").without == {"app1"}

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from roles.monitor import check_routes, or_roll_back
+from roles.monitor import check_routes
+from roles.sets.operations import or_roll_back
 from standfastctl.cluster.files.render import FileSet
 
 

@@ -39,7 +39,7 @@ def bare(**changes: Any) -> MachineSeen:
 
 def said(seen: Seen) -> dict[str, str]:
     """Every finding, by the check that has it."""
-    found = {check.label: check.judge(lab(), KAFKA1, seen) for check in CHECKS}
+    found = {c.label: c.judge(lab(), KAFKA1, seen) for c in CHECKS if c.on != "producers"}
     return {label: " | ".join(map(str, findings)) for label, findings in found.items() if findings}
 
 

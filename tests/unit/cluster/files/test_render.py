@@ -272,10 +272,11 @@ def test_each_program_reads_the_file_that_is_rendered_for_it(
         "collector.toml": config.load,
         "guardian.toml": lambda path: textfile.read(path, guardian.Config),
         "probe.toml": local.read,
+        "producers.toml": lambda path: tomllib.loads(path.read_text()),
         "topics.toml": plan.read,
     }
     read = set()
-    for name in ("kafka1", "witness1"):
+    for name in ("kafka1", "witness1", "app1"):
         for service, wanted in sets_of(load(inventory), name).items():
             folder = tmp_path / name / service
             folder.mkdir(parents=True)
