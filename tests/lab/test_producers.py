@@ -1,0 +1,100 @@
+"""The deployed relay: it takes records into the cluster, and leaves its machine as it was."""
+
+import json
+import shlex
+import uuid
+
+import pytest
+
+from standfastctl import connect
+from standfastctl.cluster.files.layout import IDENTITIES, SPOOLS, STANDFAST
+from standfastctl.cluster.model import RELAY_UNIT
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.drills.fab import fab
+from standfastctl.drills.hosts import unit
+from standfastctl.drills.wait import LONG, wait_until
+from tests.lab.conftest import inventory_with
+
+APP, LETTERS = "app1", "trades.dead-letter"
+POST = """
+import sys, urllib.request
+url, key = sys.argv[1:]
+body = b'{"key": "ACME", "value": {"symbol": "ACME", "price": 1, "quantity": 1}}'
+headers = {"Content-Type": "application/json", "Idempotency-Key": key}
+request = urllib.request.Request(url, body, headers)
+print(urllib.request.urlopen(request, timeout=20).read().decode())
+"""
+pytestmark = pytest.mark.usefixtures("deployed")
+
+
+def post(cluster, topic="trades", key=None):
+    url = f"http://{cluster.producers[APP].listen}/topics/{topic}/records"
+    command = shlex.join(["python3", "-c", POST, url, key or uuid.uuid4().hex])
+    return json.loads(connect.run(cluster, APP, command))
+
+
+def acknowledged(cluster, receipt, topic="trades"):
+    def look():
+        state = json.loads(connect.run(cluster, APP, f"{STANDFAST} spool {SPOOLS}/{topic} --json"))
+        return any(first <= receipt["last"] <= last for first, last in state["acknowledged"])
+
+    wait_until(look, LONG, f"the cluster to acknowledge {receipt}")
+
+
+def succeeds(inventory, *words):
+    done = fab(inventory, *words)
+    assert done.code == 0, done.text
+    return done.text
+
+
+def test_a_record_goes_through_the_relay_into_the_cluster(cluster):
+    acknowledged(cluster, post(cluster))
+
+
+def test_the_machine_keeps_its_firewall_and_settings_and_gets_no_java(cluster):
+    find = "find /etc /opt/standfast -maxdepth 2 -path '*standfast*' ! -path '/etc/standfast*'"
+    found = connect.run(cluster, APP, sh(find, "! command -v java nft", "! grep kafka1 /etc/hosts"))
+    assert [path for path in found.split() if not path.startswith("/opt/standfast/host")] == [
+        "/etc/sysusers.d/standfast.conf",
+        "/opt/standfast",
+    ]
+
+
+@pytest.mark.drill
+def test_a_renewal_restarts_the_relay_and_a_retry_across_it_is_a_repeat(cluster):
+    def state():
+        own = connect.run(cluster, APP, f"sha256sum {IDENTITIES}/relay/identity.pem")
+        return {own, unit(cluster, APP, RELAY_UNIT).pid}
+
+    key, before = uuid.uuid4().hex, state()
+    first = post(cluster, key=key)
+    succeeds(cluster.path, "renew", f"--identity={APP}")
+    assert state().isdisjoint(before)
+    assert post(cluster, key=key) == first | {"repeated": True}
+    acknowledged(cluster, post(cluster))
+
+
+@pytest.mark.drill
+def test_records_that_wait_outlive_the_removal_of_their_topic(cluster, tmp_path):
+    """The relay has the topic and is cut off from the brokers; then the topic goes, and returns."""
+    both = inventory_with(cluster, tmp_path, producers__app1__topics=["trades", LETTERS])
+    assert f"{RELAY_UNIT}: is restarted" in fab(both, "plan").text
+    succeeds(both, "deploy")
+
+    def routes(word):
+        each = (f"ip route {word} blackhole {host.address}" for host in cluster.hosts.values())
+        connect.run(cluster, APP, sh(*each))
+
+    routes("add")
+    try:
+        receipt = post(cluster, LETTERS)
+        refused = fab(cluster.path, "deploy")
+        assert refused.code == 1
+        assert f"--allow=spool:{APP}:{LETTERS}" in refused.text
+        succeeds(cluster.path, "deploy", f"--allow=spool:{APP}:{LETTERS}")
+    finally:
+        routes("delete")
+    assert f"no relay sends {SPOOLS}/{LETTERS}" in fab(cluster.path, "plan").text
+    succeeds(both, "deploy")
+    acknowledged(cluster, receipt, LETTERS)
+    succeeds(cluster.path, "deploy")
