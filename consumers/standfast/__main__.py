@@ -25,6 +25,7 @@ SUBCOMMANDS = {
     "refill": "standfast.audit.refill_command",
     "sink": "standfast.collect.try_sink",
     "feed": "standfast.feed.command",
+    "spool": "standfast.feed.spool_command",
     "probe": "standfast.probe.probe",
     "canary": "standfast.probe.canary",
     "events": "standfast.timeline.journals",
@@ -44,6 +45,7 @@ HELP = """\
 usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
 
   feed        send records that must not be lost: CSV, JSON lines, or a generator
+  spool       show what waits in a feed's spool, or send it
   collect     read topics into a durable sink, nothing lost and nothing twice
   tally       print what a sink holds, as JSON
   audit       hold a sink against the log, record by record

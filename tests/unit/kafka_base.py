@@ -116,3 +116,8 @@ class Kafka:
         """Say that a topic is there, or that it is not, as a broker does that has just started."""
         error = 0 if known else KafkaError.UNKNOWN_TOPIC_OR_PART
         _library.rd_kafka_mock_topic_set_error(self._cluster, topic.encode(), error)
+
+    def up(self, running: bool) -> None:
+        """Start the broker, or stop it: it then refuses connections."""
+        name = "rd_kafka_mock_broker_set_up" if running else "rd_kafka_mock_broker_set_down"
+        getattr(_library, name)(self._cluster, c_int32(1))

@@ -2,6 +2,9 @@
 
 Exits with 0 only if two machines acknowledged every record and, with --ledger, the ledger on disk
 says so. Otherwise it says how many records were not acknowledged, and which.
+
+With --spool, exit code 3 says that every record is spooled and some still wait for the cluster.
+The next run sends them, and so does `standfast spool DIR --drain`.
 """
 
 from __future__ import annotations
@@ -10,16 +13,18 @@ import json
 import math
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast import clients
-from standfast.errors import StandfastError, UserError
+from standfast.errors import Failure, StandfastError, UserError
 from standfast.feed import Feed, RecordRefused, source_options
+from standfast.feed.bookmarks import Bookmarks
 from standfast.feed.figures import published
 from standfast.feed.progress import Progress
 from standfast.feed.source_options import BadRows
+from standfast.feed.spool_command import WAITING, drained
 from standfast.supervision import Stop
 
 if TYPE_CHECKING:
@@ -28,6 +33,8 @@ if TYPE_CHECKING:
 
     from standfast.feed.sources import Row
     from standfast.ranges import Ranges
+
+ASK_SECONDS = 2.0  # for the brokers to say whether a new spool's topic exists
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -38,7 +45,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rate", type=float, default=0.0, help="records a second (default: all)")
     parser.add_argument("--seconds", type=float, help="stop after so long")
     parser.add_argument("--ledger", type=Path, help="keep here what was acknowledged")
-    parser.add_argument("--resume", action="store_true", help="go on from the ledger")
+    parser.add_argument("--spool", type=Path, metavar="DIR", help="records wait on disk here")
+    parser.add_argument("--spool-bytes", type=int, metavar="N", help="its limit (at first 1 GiB)")
+    parser.add_argument("--resume", action="store_true", help="go on from the ledger or spool")
+    parser.add_argument("--again", action="store_true", help="spool an input a second time")
     parser.add_argument("--name", default="feed", help="begins the feed's id (default: feed)")
     parser.add_argument("--settings", type=Path, metavar="FILE", help="producer.properties")
     parser.add_argument("--accept-risk", metavar="REASON", help="send with unsafe settings")
@@ -51,29 +61,43 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Feed as asked; 0 if every row was acknowledged, 1 if not."""
-    if args.resume and args.ledger is None:
-        raise UserError("--resume", "needs --ledger, the file to go on from")
+    if args.resume and args.ledger is None and args.spool is None:
+        raise UserError("--resume", "needs --ledger, the file to go on from, or --spool")
+    if args.spool is None and (args.again or args.spool_bytes is not None):
+        raise UserError("--again" if args.again else "--spool-bytes", "needs --spool")
+    if args.again and args.resume:
+        raise UserError("--again", "spools all rows, and --resume only the rest: give one of them")
     for name in ("rate", "seconds", "drain", "generate"):
         if not 0 <= (getattr(args, name) or 0) < math.inf:
             raise UserError(f"--{name}", f"must be 0 or more, is {getattr(args, name)}")
     stop = Stop().install()
     with ExitStack() as stack:
         source = stack.enter_context(source_options.opened(args))
+        if args.spool is not None and not args.spool.exists():
+            with suppress(Failure):  # it starts without brokers, but not with a mistyped topic
+                clients.find_topic(args.bootstrap.split(","), args.topic, seconds=ASK_SECONDS)
         feed = Feed(
             args.bootstrap.split(","),
             args.topic,
             ledger=args.ledger,
             name=args.name,
             source=source.label,
-            resume=args.resume,
+            resume=args.resume and args.spool is None,
+            spool=args.spool,
+            spool_bytes=args.spool_bytes,
             settings=clients.read_properties(args.settings) if args.settings else None,
             accept_risk=args.accept_risk,
             drain=args.drain,
             stop=stop.__bool__,
         )
+        marks = None
         try:
             rows = source.rows(feed.ledger, stop.__bool__)
-            feed.check()
+            if args.spool is None:
+                feed.check()
+            else:
+                marks = Bookmarks({} if args.again else feed.bookmarks(), source.name, args.resume)
+                rows = marks.unspooled(rows, stop.__bool__)
         except StandfastError:
             feed.close(0)
             if feed.ledger is not None and feed.ledger.runs == 1:
@@ -83,16 +107,29 @@ def run(args: argparse.Namespace) -> int:
             stack.enter_context(published(feed, args.metrics))
         progress = Progress(feed, args.progress, args.generate or None)
         bad = BadRows()
-        code = 0
+        code, backlog = 0, feed.sent
         try:
-            _send(feed, rows, args, stop, progress, bad)
+            _send(feed, rows, args, stop, progress, bad, marks)
         except StandfastError as error:  # the feed cannot go on: what is missing is said below
             if error.what != feed.error:
                 print(f"standfast: {error}", file=sys.stderr)
             code = error.exit_code
-        missing = feed.close()
+        patience = 0 if code else args.drain
+        missing = drained(feed, patience, stop, progress) if marks else feed.close()
         progress.close()
-    return max(code, _report(feed, missing, bad, bool(stop), args))
+    spooled = _spooled(feed, backlog, marks.skipped, args.spool) if marks else {}
+    reported = _report(feed, missing, bad, bool(stop), args, spooled)
+    return code or reported
+
+
+def _spooled(feed: Feed, backlog: int, skipped: int, folder: Path) -> dict[str, object]:
+    """Say what is in the spool, and return that for the summary."""
+    state = feed.spool_state()
+    assert state is not None
+    new = len(state.acknowledged | state.waiting | feed.lost()) - len(feed.done) - backlog
+    earlier = f" ({skipped} rows before)" if skipped else ""
+    print(f"{folder}: {new} spooled{earlier}, {len(state.waiting)} waiting", file=sys.stderr)
+    return {"spooled": new, "spooled_before": skipped, "spool": state.as_json()}
 
 
 def _send(
@@ -102,14 +139,17 @@ def _send(
     stop: Stop,
     progress: Progress,
     bad: BadRows,
+    marks: Bookmarks | None,
 ) -> None:
     """Send each row that is not acknowledged yet, at the rate asked for."""
-    began = time.monotonic()
+    began, backlog = time.monotonic(), feed.sent
     for row in rows:
         if stop or (args.seconds and time.monotonic() - began >= args.seconds):
             return
         try:
-            if row.problem is None:
+            if row.problem is None and marks:
+                feed.send(row.key, row.value, event_time=row.event_time, bookmark=marks.current)
+            elif row.problem is None:
                 feed.send(row.key, row.value, event_time=row.event_time, sequence=row.sequence)
         except RecordRefused as refused:
             row.problem = str(refused)
@@ -118,13 +158,19 @@ def _send(
         progress.show()
         if args.rate:
             # Against the schedule, not the last record: a pause is made up for.
-            while not stop and (left := began + feed.sent / args.rate - time.monotonic()) > 0.001:
+            due = began + (feed.sent - backlog) / args.rate
+            while not stop and (left := due - time.monotonic()) > 0.001:
                 time.sleep(min(left, 0.2))
                 progress.show()
 
 
 def _report(
-    feed: Feed, missing: Ranges, bad_rows: BadRows, stopped: bool, args: argparse.Namespace
+    feed: Feed,
+    missing: Ranges,
+    bad_rows: BadRows,
+    stopped: bool,
+    args: argparse.Namespace,
+    spooled: dict[str, object],
 ) -> int:
     before = len(feed.done)
     bad, bad_lines = bad_rows.sequences.ranges(), bad_rows.lines.ranges()
@@ -141,6 +187,7 @@ def _report(
         "bad_row_lines": bad_lines.pairs(),
         "stopped": stopped,
         **feed.pauses.summary(),
+        **spooled,
     }
     if args.summary:
         print(json.dumps(summary))
@@ -156,8 +203,13 @@ def _report(
         print(f"standfast: feed: {feed.error}", file=sys.stderr)
     kept, refused = feed.unnoted.ranges(), feed.refused.ranges()
     again = "; --resume sends them" if args.ledger else ""
+    damaged = feed.lost() - refused
+    if spooled:
+        again = f"; they wait for the next run, or standfast spool {args.spool} --drain"
+        again = again.replace("{", "{{").replace("}", "}}")
     for wrong, what in (
-        (missing - kept - refused, f"not acknowledged: sequences {{}}{again}"),
+        (damaged, "damaged in the spool: sequences {}"),
+        (missing - kept - refused - damaged, f"not acknowledged: sequences {{}}{again}"),
         (kept, f"acknowledged, but not noted in the ledger: sequences {{}}{again} a second time"),
         (refused, "refused by the brokers for good: sequences {}"),
         (bad_lines, "lines not sent, being bad rows: {}"),
@@ -165,4 +217,6 @@ def _report(
         if wrong:
             said = what.format(wrong.text())
             print(f"standfast: feed: {len(wrong)} {said}", file=sys.stderr)
-    return 1 if missing or bad or feed.error else 0
+    if bad or feed.error or feed.lost():
+        return 1
+    return (WAITING if spooled else 1) if missing else 0

@@ -6,30 +6,43 @@
         feed.send(b"ACME", b'{"price": "12.50"}', event_time=1700000000000)
 
 Leaving the block waits until everything is acknowledged, and raises Failure where it is not.
+With `spool=DIR` records go to the local disk first, and wait there for as long as the cluster is
+down: see docs/spool.md.
+
+Over 300 lines: this is the public class, and each method serves a feed with and without a spool.
 """
 
 from __future__ import annotations
 
 import secrets
+import struct
 import threading
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Literal
 
 from standfast import clients
-from standfast.errors import Failure
+from standfast.errors import Failure, UserError
 from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, lines_of
 from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
 from standfast.feed.pauses import Pauses
+from standfast.feed.pump import Callbacks, Pump
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
+from standfast.spool import aside
+from standfast.spool.frames import pack_headers
+from standfast.spool.spool import Receipt, Spool, TooLarge
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from standfast.feed.ledger import Ledger
+    from standfast.feed.pump import Callback
+    from standfast.spool.state import SpoolState
+
+    Headers = Sequence[tuple[str, bytes | None]]
 
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
@@ -48,7 +61,7 @@ class Refusals(int):
 
 
 class Feed:
-    """One feed to one topic. `send` is for one thread; acknowledgements are taken by another."""
+    """One feed to one topic. Any thread may send; acknowledgements are taken by the feed's own."""
 
     def __init__(
         self,
@@ -63,18 +76,31 @@ class Feed:
         accept_risk: str | None = None,
         drain: float = 30.0,
         stop: Callable[[], object] = lambda: False,
+        spool: Path | str | None = None,
+        spool_bytes: int | None = None,
+        when_full: Literal["block", "raise"] = "block",
     ) -> None:
         """Begin to feed; nothing is sent yet.
 
         `ledger`: the file that keeps what was acknowledged; `resume` goes on from it. `drain`:
         seconds that close() waits for what is not acknowledged yet. send() calls `stop` while it
-        waits for room, and gives up if that returns true. Raises UserError for settings or a ledger
-        that would not do.
+        waits for room, and gives up if that returns true.
+
+        `spool`: the folder in which records wait; it keeps the feed's id and numbers, and what
+        waits there is sent first. `spool_bytes`: its limit, at first 1 GiB. `when_full`: whether
+        send() then waits for room or raises SpoolFull.
+
+        Raises UserError for settings, a ledger or a spool that would not do.
         """
         self.settings = dict(settings or clients.default_settings("producer"))
         clients.refuse_risky(self.settings, accept_risk)
         self.topic, self.drain, self._stop = topic, drain, stop
         self.id = f"{name}-{secrets.token_hex(4)}"
+        if when_full not in ("block", "raise"):
+            raise UserError("when_full", f'must be "block" or "raise", is {when_full!r}')
+        if spool is not None and (ledger is not None or resume):
+            raise UserError("spool", "is its own ledger: leave out the ledger and resume")
+        self._when_full = when_full
         self._writer: LedgerWriter | None = None
         self.ledger: Ledger | None = None  # as an earlier run left it
         if ledger is not None:
@@ -100,8 +126,29 @@ class Feed:
         self._bootstrap = list(bootstrap)
         self._expiry = Expiry(bootstrap)
         self._sender = Sender(self.settings, bootstrap, topic, None, self._refuse)
-        self._thread = threading.Thread(target=self._take, name="acknowledgements", daemon=True)
+        self._sending = threading.Lock()
+        self._answers = threading.Condition()
+        self._ended = False  # the feed's thread
+        self._callbacks = Callbacks()
+        self._spool: Spool | None = None
+        if spool is not None:
+            self._open_spool(Spool(Path(spool), topic, self.id, spool_bytes, self._gives_up))
+        work = self._pump if self._spool else self._take
+        self._thread = threading.Thread(target=work, name="acknowledgements", daemon=True)
         self._thread.start()
+
+    def _open_spool(self, spool: Spool) -> None:
+        found = spool.state()
+        self._spool, self.id, self.done = spool, spool.feed, found.acknowledged
+        self._lost_before = spool.lost
+        self.next_sequence, self.sent = spool.last + 1, len(found.waiting)
+        if self.sent:
+            self.pauses.sent()
+
+    def _gives_up(self) -> bool:
+        """Whether a send to a full spool raises. A callback's must: its thread frees the room."""
+        own = threading.current_thread() is self._thread
+        return self._when_full == "raise" or own or bool(self._stop())
 
     def check(self, seconds: float = 30.0) -> None:
         """Raise Failure where no broker answers in time, UserError where the topic is unknown."""
@@ -114,7 +161,10 @@ class Feed:
         *,
         event_time: int | None = None,
         sequence: int | None = None,
-        headers: Sequence[tuple[str, bytes]] = (),
+        headers: Headers = (),
+        on_spooled: Callback | None = None,
+        on_acknowledged: Callback | None = None,
+        bookmark: tuple[str, str] | None = None,
     ) -> int:
         """Hand over one record, and return its sequence number. Waits where the queue is full.
 
@@ -123,7 +173,43 @@ class Feed:
         over 1,000,000 bytes that the topic is not known to take (or over the settings'
         message.max.bytes), and Failure where the feed can send no more. What else the topic refuses
         is in `refused` later.
+
+        The callbacks get the number, in the feed's thread. With a spool the record is safe only
+        once it is spooled; RecordRefused is for one that can never fit the spool, and SpoolFull for
+        one that does not fit now. `bookmark` is a source's name and the record's place in it: see
+        `bookmarks`.
         """
+        if (spool := self._spool) is None:
+            if on_spooled or bookmark:
+                self._needs_spool("on_spooled" if on_spooled else "bookmark")
+            with self._sending:
+                return self._send(key, value, event_time, sequence, headers, on_acknowledged)
+        if sequence is not None:
+            raise UserError("sequence", "a spool gives the numbers: put your own in a header")
+        if type(value) is not bytes or type(key) is not bytes:
+            key, value = _bytes(key), _bytes(value)
+        try:
+            packed = pack_headers(headers) if headers else b""
+            number = spool.append(key, value, event_time, packed, bookmark)
+        except (TooLarge, struct.error) as why:
+            raise _unfit("the record", why) from why
+        if on_spooled or on_acknowledged:
+            self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
+        self.next_sequence = number + 1
+        self.sent += 1
+        if not number & 63:
+            self._sender.give_way()
+        return number
+
+    def _send(
+        self,
+        key: bytes | None,
+        value: bytes | None,
+        event_time: int | None,
+        sequence: int | None,
+        headers: Headers,
+        on_acknowledged: Callback | None,
+    ) -> int:
         number = self.next_sequence if sequence is None else sequence
         when = time.time_ns() // 1_000_000 if event_time is None else event_time
         carried = [
@@ -132,13 +218,108 @@ class Feed:
             (EVENT_TIME_HEADER, b"%d" % when),
         ]
         record = Outgoing(number, key, value, [*headers, *carried] if headers else carried)
-        self._produce(record, bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES)
+        check = bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES
+        if on_acknowledged:
+            self._callbacks.unacknowledged[number] = on_acknowledged
+        try:
+            self._produce(record, check)
+        except BaseException:
+            self._callbacks.unacknowledged.pop(number, None)
+            raise
         self.next_sequence = number + 1
         if not self.sent:
             self.pauses.sent()
         self.sent += 1
         self._sent.add(number)
         return number
+
+    def send_batch(
+        self,
+        records: Iterable[tuple[bytes | None, bytes | None, int | None, Headers]],
+        idempotency_key: str | None = None,
+    ) -> Receipt:
+        """Spool all of these (key, value, event time, headers) or none, and wait for the sync.
+
+        A repeated `idempotency_key` spools nothing and returns the first call's numbers; with other
+        records it raises KeyReused. Otherwise raises as `send` does.
+        """
+        spool = self._needs_spool("send_batch")
+        entries = [
+            (_bytes(key), _bytes(value), when, pack_headers(headers) if headers else b"")
+            for key, value, when, headers in records
+        ]
+        if not entries:
+            raise UserError("send_batch", "needs at least one record")
+        self._sender.give_way()
+        try:
+            receipt = spool.append_batch(entries, idempotency_key)
+        except (TooLarge, struct.error) as why:
+            raise _unfit("the batch", why) from why
+        if not receipt.repeated:
+            self.next_sequence = receipt.last + 1
+            self.sent += len(entries)
+        self.wait_spooled(receipt.last)
+        return receipt
+
+    def wait_spooled(self, n: int | None = None, timeout: float | None = None) -> bool:
+        """Wait until the records up to number `n` (default: all so far) are on this disk.
+
+        Returns False after `timeout` seconds. Raises Failure if the spool has stopped.
+        """
+        spool = self._needs_spool("wait_spooled")
+        try:
+            return spool.sync(self._given(n), timeout)
+        except Failure:
+            self.error = self.error or spool.error
+            raise
+
+    def wait_acknowledged(self, n: int | None = None, timeout: float | None = None) -> bool:
+        """Wait until the cluster has answered for the records up to number `n` (default: all).
+
+        Returns False after `timeout` seconds, or if record `n` (default: any of this run) was
+        refused or damaged. Raises Failure if the feed has stopped.
+        """
+        spool = self._spool
+        last = self._given(n)
+        upto = Ranges([(min(0, last), last)])
+
+        def answered() -> bool:
+            if spool:
+                return spool.answered(last)
+            return not (self.missing() & upto) - self._refused.ranges()
+
+        with self._answers:
+            self._answers.wait_for(lambda: answered() or self._ended, timeout)
+        if not answered():
+            if self._ended:
+                raise Failure("feed", self.error or "is closed")
+            return False
+        if spool:
+            return not self.lost() & upto if n is None else spool.acknowledged(n)
+        return not self.missing() & upto if n is None else n not in self.missing()
+
+    def _given(self, n: int | None) -> int:
+        last = self._spool.last if self._spool else self._sent.ranges().last() or 0
+        if n is not None and n > max(last, self.next_sequence - 1):
+            raise UserError(f"record {n}", f"has not been sent: the last number is {last}")
+        return last if n is None else n
+
+    def _needs_spool(self, what: str) -> Spool:
+        if self._spool is None:
+            raise UserError(what, "needs a spool: make the Feed with spool=DIR")
+        return self._spool
+
+    def spool_state(self) -> SpoolState | None:
+        """What the spool holds, or None without one."""
+        return self._spool.state() if self._spool else None
+
+    def bookmarks(self) -> dict[str, str]:
+        """The bookmark of the last spooled record of each source, for the last 100 sources."""
+        return dict(self._needs_spool("bookmarks").bookmarks)
+
+    def lost(self) -> Ranges:
+        """The numbers that this run found it can never send: refused, or damaged in the spool."""
+        return self._spool.lost - self._lost_before if self._spool else self._refused.ranges()
 
     def _produce(self, record: Outgoing, check: bool) -> None:
         while not self.error:
@@ -156,14 +337,21 @@ class Feed:
 
     def outstanding(self) -> int:
         """How many records were handed over and have no answer yet."""
+        if self._spool:
+            return max(0, self.sent - self.acknowledged - len(self.lost()))
         return self.sent - self._answered
 
     def missing(self) -> Ranges:
         """The sequence numbers handed over and not acknowledged; final after close."""
+        if self._spool:
+            return self._spool.state().waiting | self.lost()
         return self._sent.ranges() - self._confirmed.ranges()
 
     def close(self, drain: float | None = None) -> Ranges:
-        """Wait at most `drain` seconds; return what is not acknowledged, or not in the ledger."""
+        """Wait at most `drain` seconds; return what is not acknowledged, or not in the ledger.
+
+        A spool keeps what is not acknowledged for the next feed, or for `standfast spool --drain`.
+        """
         deadline = time.monotonic() + (self.drain if drain is None else drain)
         while self.outstanding() and self._thread.is_alive() and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -171,6 +359,9 @@ class Feed:
         self._thread.join()
         if self._writer is not None:
             self._writer.close()
+        if self._spool:
+            self.error = self.error or self._spool.close()
+            self._callbacks.spooled(self._spool)
         self.pauses.end(self.outstanding())
         return self.missing()
 
@@ -189,7 +380,42 @@ class Feed:
         self._refused.add(record.tag)
         self._count_refused(self.refused + 1)
         self._answered += 1
+        self._callbacks.unacknowledged.pop(record.tag, None)
+        if self._spool:
+            line = aside.describe(record.tag, record.key, record.value, record.headers, str(why))
+            self._spool.refuse(record.tag, line)
         clients.log("feed").error("record %d can never be sent: %s", record.tag, why)
+
+    def _pump(self) -> None:
+        """The thread that sends from the spool, until close or a fault of its disk."""
+        spool = self._needs_spool("a pump")
+        pump = Pump(spool, self._sender)
+        try:
+            while not spool.error:
+                closing = self._closing.is_set()
+                self._expiry.warn()
+                batch = self._sender.serve(0) if closing else pump.turn()
+                self._callbacks.spooled(spool)
+                if spool.busy:
+                    self.pauses.sent()
+                if batch:
+                    self.pauses.acknowledged(batch)
+                    self.acknowledged += len(batch.tags)
+                    self._callbacks.acknowledged(batch.tags)
+                    spool.acknowledge(batch.tags)
+                spool.maintain()
+                self._notify()
+                if closing:
+                    break
+        except Exception as error:  # noqa: BLE001 - whatever it is, send() must not wait for ever
+            spool.stop(error)
+        self.error = spool.error
+        self._notify(ended=True)
+
+    def _notify(self, ended: bool = False) -> None:
+        with self._answers:
+            self._ended = ended
+            self._answers.notify_all()
 
     def _take(self) -> None:
         """The thread that serves callbacks and flushes the ledger, until close."""
@@ -213,8 +439,11 @@ class Feed:
                 # After an error only the answers to what is under way are waited for.
                 if (closing or (self.error and not self._sender.flying)) and not self._numbers:
                     return
+                self._notify()
         except Exception as error:  # noqa: BLE001 - whatever it is, send() must not wait for ever
             self.error = f"{type(error).__name__}: {error}"
+        finally:
+            self._notify(ended=True)
 
     def _send_again(self) -> None:
         """Send what the library gave back, with the numbers it had."""
@@ -228,6 +457,7 @@ class Feed:
         if self._writer is not None and not self.error:
             self._writer.add(self._lines)
             self._writer.sync()
+        self._callbacks.acknowledged(() if self.error else self._numbers)
         (self.unnoted if self.error else self._confirmed).extend(self._numbers)
         self.acknowledged += 0 if self.error else len(self._numbers)
         self._answered += len(self._numbers)
@@ -238,6 +468,26 @@ class Feed:
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         missing = self.close()
+        if self._spool and not self.error:  # what waits there is safe, and must not be sent anew
+            if waiting := missing - self.lost():
+                what = "%d records wait in %s for the next start: sequences %s"
+                clients.log("feed").warning(what, len(waiting), self._spool.folder, waiting.text())
+            missing = self.lost()
+        if self._spool and self.error and error is None:
+            raise Failure(str(self._spool.folder), self.error)
         if missing and error is None:
             what = f"{len(missing)} not acknowledged: sequences {missing.text()}"
             raise Failure("feed", f"{self.error}; {what}" if self.error else what)
+
+
+def _bytes(given: Any) -> bytes | None:
+    """A key or value in any form that librdkafka's binding takes."""
+    if given is None or type(given) is bytes:
+        return given
+    return given.encode() if isinstance(given, str) else bytes(memoryview(given))
+
+
+def _unfit(what: str, why: Exception) -> RecordRefused:
+    if isinstance(why, TooLarge):
+        return RecordRefused(what, f"{why}: send less, or give the spool more bytes")
+    return RecordRefused(what, "an event time must be a whole number of milliseconds, in 64 bits")

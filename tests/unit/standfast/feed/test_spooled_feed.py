@@ -1,0 +1,240 @@
+"""A feed with a spool, and a real client library: what is spooled arrives, under its number."""
+
+import errno
+import io
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+
+import pytest
+from confluent_kafka import KafkaError
+
+from standfast.__main__ import main
+from standfast.errors import Failure, UserError
+from standfast.feed import Feed, KeyReused, RecordRefused, SpoolFull, command
+from standfast.ranges import Ranges
+from standfast.spool import frames
+from standfast.spool.state import SpoolState, read_state
+from tests.unit.kafka_base import Kafka, until
+
+SETTINGS = {"acks": "all", "enable.idempotence": "true", "message.timeout.ms": "0"}
+
+
+@pytest.fixture
+def broker():
+    return Kafka(trades=1)
+
+
+@pytest.fixture
+def down():
+    """A cluster whose only broker is down."""
+    kafka = Kafka(trades=1)
+    kafka.up(False)
+    return kafka
+
+
+@pytest.fixture(autouse=True)
+def as_before(monkeypatch):
+    monkeypatch.setattr(command, "ASK_SECONDS", 0.05)
+    before = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
+    yield
+    for number, handler in before.items():
+        signal.signal(number, handler)
+
+
+def feed(kafka, folder, **more):
+    return Feed([kafka.bootstrap], "trades", spool=folder, **{"settings": SETTINGS, **more})
+
+
+def log(kafka):
+    return [(int(dict(m.headers())["standfast-sequence"]), m.value()) for m in kafka.log("trades")]
+
+
+def test_what_a_killed_program_spooled_is_sent_in_order_and_unchanged(down, tmp_path):
+    program = (
+        "import os, sys; from standfast.feed import Feed\n"
+        "feed = Feed([sys.argv[1]], 'trades', spool=sys.argv[2])\n"
+        "for n in range(1, 1001): feed.send(b'k', b'%d' % n, event_time=n, headers=[('h', None)])\n"
+        "feed.wait_spooled(); os.kill(os.getpid(), 9)"
+    )
+    done = subprocess.run([sys.executable, "-c", program, down.bootstrap, tmp_path], timeout=60)
+    found = read_state(tmp_path)
+    assert (done.returncode, found.in_use, found.waiting) == (-9, False, Ranges([(1, 1000)]))
+    down.up(True)
+    with feed(down, tmp_path) as again:
+        assert again.send("k", bytearray(b"1001")) == 1001
+        assert again.wait_acknowledged(timeout=20)
+    assert log(down) == [(n, b"%d" % n) for n in range(1, 1002)]
+    assert down.log("trades")[6].headers() == [
+        ("h", None), ("standfast-feed", found.feed.encode()),
+        ("standfast-sequence", b"7"), ("standfast-event-time", b"7"),
+    ]  # fmt: skip
+    assert read_state(tmp_path).acknowledged == Ranges([(1, 1001)])
+
+
+def test_leaving_the_block_with_the_cluster_down_keeps_the_records_and_says_so(
+    down, tmp_path, capsys
+):
+    with feed(down, tmp_path, drain=0) as spooling:
+        spooling.send(None, b"v")
+        assert not spooling.wait_acknowledged(1, timeout=0.01)
+    assert spooling.close() == read_state(tmp_path).waiting == Ranges([(1, 1)])
+    assert "1 records wait" in capsys.readouterr().err
+    with pytest.raises(Failure, match="is closed"):
+        spooling.send(None, b"v")
+
+
+@pytest.mark.parametrize("spooled", [True, False])
+def test_threads_get_a_number_each_and_a_failing_callback_stops_nothing(broker, tmp_path, spooled):
+    calls = []
+
+    def acknowledged(number):
+        calls.append(number)
+        raise RuntimeError
+
+    def send():
+        for _ in range(50):
+            more = {"on_spooled": lambda n: calls.append(-n)} if spooled else {}
+            shared.send(None, b"v", on_acknowledged=acknowledged, **more)
+
+    with feed(broker, tmp_path if spooled else None) as shared:
+        threads = [threading.Thread(target=send) for _ in range(4)]
+        [thread.start() for thread in threads]
+        [thread.join() for thread in threads]
+        assert shared.wait_acknowledged(timeout=20)
+    numbers = list(range(1, 201))
+    assert [n for n, _ in log(broker)] == sorted(n for n in calls if n > 0) == numbers
+    assert not spooled or all(calls.index(-n) < calls.index(n) for n in numbers)
+
+
+def test_a_full_spool_raises_or_blocks_and_drops_nothing(down, tmp_path):
+    with feed(down, tmp_path, spool_bytes=65536, when_full="raise", drain=0) as raising:
+        with pytest.raises(RecordRefused, match="at most 32768"):
+            raising.send(None, bytes(40_000))
+        with pytest.raises(SpoolFull):
+            for _ in range(100):
+                last = raising.send(None, bytes(4000))
+    with feed(down, tmp_path) as blocking:
+        thread = threading.Thread(target=blocking.send, args=(None, bytes(4000)))
+        thread.start()
+        thread.join(0.05)
+        assert thread.is_alive()
+        down.up(True)
+        thread.join(20)
+    assert [n for n, _ in log(down)] == list(range(1, last + 2))
+
+
+def test_a_failed_sync_stops_the_feed_and_nothing_of_it_is_sent(broker, tmp_path, monkeypatch):
+    def broken(_):
+        monkeypatch.undo()
+        raise OSError(errno.EIO, "Input/output error")
+
+    with pytest.raises(Failure, match="has stopped"), feed(broker, tmp_path) as failing:
+        failing.wait_acknowledged(failing.send(None, b"good"), 20)
+        monkeypatch.setattr(os, "fdatasync", broken)
+        with pytest.raises(Failure, match="Input/output error"):
+            failing.send_batch([(None, b"in doubt", None, ())])
+            failing.wait_acknowledged(timeout=20)
+    assert log(broker) == [(1, b"good")]
+
+
+def test_a_record_that_kafka_refuses_is_set_aside_and_can_be_got_out(broker, tmp_path, capsys):
+    broker.refuse(KafkaError.INVALID_RECORD)
+    with pytest.raises(Failure, match=r"sequences 1$"), feed(broker, tmp_path) as sending:
+        sending.send(b"\xff", b"bad")
+        sending.send(None, b"good")
+        assert sending.wait_acknowledged(2, 20)
+        assert not sending.wait_acknowledged(1) and not sending.wait_acknowledged()
+    assert log(broker) == [(2, b"good")]
+    assert main(["spool", str(tmp_path), "--set-aside"]) == 0
+    kept = json.loads(capsys.readouterr().out)
+    assert (kept["sequence"], kept["key"], kept["value"]) == (1, {"base64": "/w=="}, "bad")
+    assert main(["spool", str(tmp_path), "--dismiss", "--json"]) == 0
+    state = SpoolState.from_json(json.loads(capsys.readouterr().out))
+    assert state.set_aside == state.dismissed == Ranges([(1, 1)]) and not state.waiting
+
+
+def test_a_large_record_waits_for_a_topic_that_is_not_there(broker, tmp_path):
+    broker.knows("trades", False)
+    with feed(broker, tmp_path) as sending:
+        sending.send(None, bytes(1_100_000))
+        until(lambda: sending._sender.trouble, "the topic is found missing")
+        broker.knows("trades", True)
+        assert sending.wait_acknowledged(timeout=20)
+
+
+def test_a_batch_is_spooled_once_under_its_key(broker, tmp_path):
+    batch = [(b"k", b"a", None, [("h", b"1")]), (None, None, 5, ())]
+    with feed(broker, tmp_path) as first:
+        assert first.send_batch(batch, "once") == (1, 2, False)
+        assert first.spool_state().spooled == Ranges([(1, 2)])
+    with feed(broker, tmp_path) as second:
+        assert second.send_batch(batch, "once") == (1, 2, True)
+        with pytest.raises(KeyReused):
+            second.send_batch(batch[:1], "once")
+        with pytest.raises(RecordRefused, match="event time"):
+            second.send_batch([batch[0], (None, b"v", 2**63, ())])
+    assert log(broker) == [(1, b"a"), (2, None)]
+
+
+def test_wrong_use_is_refused(broker, tmp_path):
+    with pytest.raises(UserError, match="its own ledger"):
+        feed(broker, tmp_path, ledger=tmp_path / "l")
+    with pytest.raises(UserError, match="when_full"):
+        feed(broker, tmp_path, when_full="drop")
+    with feed(broker, tmp_path) as spooling, feed(broker, None) as plain:
+        with pytest.raises(UserError, match="gives the numbers"):
+            spooling.send(None, b"v", sequence=5)
+        with pytest.raises(UserError, match="has not been sent"):
+            spooling.wait_spooled(1)
+        with pytest.raises(UserError, match="needs a spool"):
+            plain.wait_spooled()
+        assert plain.spool_state() is None
+
+
+# --- The commands ---
+
+
+def run(kafka, tmp_path, rows, *more, stdin=None):
+    text = "".join(f"{row}\n" for row in ["n", *rows])
+    (tmp_path / "rows.csv").write_text(text)
+    if stdin:
+        stdin.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(io.BytesIO(text.encode()))))
+    where = ["--bootstrap", kafka.bootstrap, "--topic", "trades", "--spool", str(tmp_path / "s")]
+    return main(["feed", *where, "--csv", "-" if stdin else str(tmp_path / "rows.csv"), *more])
+
+
+@pytest.mark.parametrize("piped", [False, True])
+def test_an_input_is_spooled_once_and_the_next_one_too(down, tmp_path, capsys, monkeypatch, piped):
+    def spool(rows, *more):
+        return run(down, tmp_path, rows, "--drain=0", *more, stdin=monkeypatch if piped else None)
+
+    assert spool("ab") == 3
+    assert spool("abc") == 2
+    assert "2 rows are spooled already: add --resume" in capsys.readouterr().err
+    assert spool("axc", "--resume") == spool("a", "--resume") == 2
+    assert spool("abc", "--resume", "--summary") == 3
+    summary = json.loads(capsys.readouterr().out)
+    assert (summary["spooled"], summary["spooled_before"], summary["acknowledged"]) == (1, 2, 0)
+    assert spool("de", "--resume") == 3
+    down.up(True)
+    assert spool("a", "--again", "--drain=20") == 0
+    assert [json.loads(value)["n"] for _, value in log(down)] == list("abcdea")
+
+
+def test_drain_sends_what_waits_and_reports_damage(down, tmp_path, capsys):
+    assert run(down, tmp_path, ["one", "two", "three"], "--drain=0") == 3
+    drain = ["spool", str(tmp_path / "s"), "--drain", "--bootstrap", down.bootstrap]
+    assert main([*drain, "--timeout=0"]) == 3
+    assert "waiting       3 (1-3), for up to" in capsys.readouterr().out
+    segment = frames.segment_path(tmp_path / "s", 1)
+    segment.write_bytes(segment.read_bytes().replace(b'"two"', b'"twa"'))
+    down.up(True)
+    assert main(drain) == 1
+    assert "damaged       1 (2)" in capsys.readouterr().out
+    assert [n for n, _ in log(down)] == [1, 3]
+    assert main(drain) == 0
+    assert main(["spool", str(tmp_path)]) == 2
