@@ -107,7 +107,9 @@ def lines_of(batch: Acknowledged, checksums: bool = True) -> str:
     columns: list[Iterable[object]] = [batch.tags, batch.partitions, batch.offsets]
     columns.append(map(latency.__getitem__, batch.latencies))
     if checksums:
-        columns.append([checksum(r.tag, r.key, r.value) for r in batch.records])
+        columns.append(  # `checksum`, inline
+            [crc32(r.value or b"", crc32(r.key or b"", r.tag & 0xFFFFFFFF)) for r in batch.records]
+        )
     # One formatting for the whole batch takes half the time of one for each line.
     fields: list[object] = [None] * (len(columns) * len(batch.tags))
     for place, column in enumerate(columns):

@@ -11,6 +11,7 @@ Over 300 lines: sending, sending again and fitting share one lock and one set of
 from __future__ import annotations
 
 import itertools
+import sys
 import threading
 import time
 from types import MethodType
@@ -90,14 +91,14 @@ class Sender:
         self._batch_bytes = _number(settings, "batch.size", BATCH_BYTES)
         self._narrowed: int | None = None  # the batch size while an invalid record is looked for
         self._limit: int | None = None
+        self._fits = sys.maxsize  # a larger key and value are known to exceed the limit
         self._asked_at = -STALE_SECONDS
         self.trouble = ""  # the last error after which records were sent again
         self._tickets = itertools.count()  # the order of the records
         self._flying: dict[int, Outgoing] = {}  # in the client library
         self._again: dict[int, Outgoing] = {}  # to be handed to it by `resend`
         self._rejected: dict[tuple[int, bool], list[int]] = {}  # tickets by (partition, too large)
-        self._stored: list[Outgoing] = []  # acknowledged during this call of `serve`
-        self._reports: list[Message] = []  # one for each of these
+        self._reports: list[object] = []  # of this call of `serve`, for `Acknowledged`
         self._served = threading.Condition()
         self._on_delivery = self._delivered  # bound once, not for each record
         self._again_at = self._settled_at = 0.0
@@ -135,7 +136,7 @@ class Sender:
 
     def send(self, record: Outgoing) -> bool:
         """Hand over a record. Returns False if it cannot be taken yet. Raises Unsendable."""
-        if self._stored:
+        if self._reports:
             self.give_way()
         with self._lock:
             return self._take(record)
@@ -160,9 +161,9 @@ class Sender:
         The library releases the GIL after each delivery report, and a busy thread then keeps it
         for Python's switch interval (5 ms): reports would pile up until the queue is full.
         """
-        if self._stored and not self._held.first:  # else `serve` flushes, which may take long
+        if self._reports and not self._held.first:  # else `serve` flushes, which may take long
             with self._served:
-                self._served.wait_for(lambda: not self._stored, GIVE_WAY_SECONDS)
+                self._served.wait_for(lambda: not self._reports, GIVE_WAY_SECONDS)
 
     def _take(self, record: Outgoing) -> bool:
         # Records to be sent again go first, or later records would overtake them.
@@ -171,7 +172,7 @@ class Sender:
         held = self._held
         if held.count and self._full():
             return False
-        if (held.all_pass or held.passes(record)) and not self._exceeds(record):
+        if (held.all_pass or held.passes(record)) and record.size <= self._fits:
             return self._hand_over(next(self._tickets), record)
         self._check_largest(record.size)
         held.add(next(self._tickets), record)
@@ -205,12 +206,9 @@ class Sender:
             clients.log("feed").warning("a new producer is made: %s", cause.str())
             self._stopped(SETTLE_SECONDS if cause.name() == "_GAPLESS_GUARANTEE" else 0.0)
         with self._served:
-            stored, reports, self._stored, self._reports = self._stored, self._reports, [], []
+            reports, self._reports = self._reports, []
             self._served.notify_all()
-        batch = Acknowledged(stored, reports) if stored else None
-        if self._acknowledged:
-            for record, report in zip(stored, reports, strict=True):
-                self._acknowledged(record, report)
+        batch = Acknowledged(reports) if reports else None
         if self._held.due and not self._again and not self._broken:
             with self._lock:
                 self._release()
@@ -255,9 +253,9 @@ class Sender:
 
     def _offer(self, ticket: int, record: Outgoing) -> bool:
         try:
-            if self._exceeds(record):
+            if record.size > self._fits:
                 self._refresh_limit()
-            if self._exceeds(record):
+            if record.size > self._fits:
                 raise self._too_large()
             return self._hand_over(ticket, record)
         except Unsendable as why:
@@ -292,6 +290,8 @@ class Sender:
 
     def _ask(self) -> None:
         self._limit = topic_limit(self._bootstrap, self.topic) or self._limit
+        if self._limit is not None and not self._compressed:
+            self._fits = self._limit
         self._asked_at = time.monotonic()
 
     def _refresh_limit(self) -> None:
@@ -312,10 +312,6 @@ class Sender:
     def _beyond_producer(self) -> Unsendable:
         why = f"Message size too large for this producer: its message.max.bytes is {self._largest}"
         return Unsendable(why)
-
-    def _exceeds(self, record: Outgoing) -> bool:
-        size = len(record.key or b"") + len(record.value or b"")  # inline: once for every record
-        return self._limit is not None and not self._compressed and size > self._limit
 
     def _hand_over(self, ticket: int, record: Outgoing) -> bool:
         # Noted first: the other thread may have its acknowledgement before produce() returns.
@@ -354,8 +350,9 @@ class Sender:
     def _delivered(self, record: Outgoing, error: KafkaError | None, message: Message) -> None:
         ticket = record.ticket
         if error is None:
-            self._stored.append(record)
-            self._reports.append(message)
+            self._reports += record, message.partition(), message.offset(), message.latency()
+            if self._acknowledged:
+                self._acknowledged(record, message)
         else:
             # message.timeout.ms=0 does not cover everything. The library fails records while all
             # brokers start (the topic seems to have no partitions), and after a fatal error.

@@ -4,6 +4,8 @@ told to refuse; tests/servers/security/test_record_sizes.py has a real one.
 
 from __future__ import annotations
 
+import threading
+
 import pytest
 from confluent_kafka import KafkaError
 
@@ -130,3 +132,38 @@ def test_a_record_that_is_larger_than_the_queue_is_refused_and_does_not_wait_for
 def test_a_batch_size_that_is_no_number_is_named() -> None:
     with pytest.raises(UserError, match=r"batch\.size: must be a number, is 1MB"):
         Sending({"batch.size": "1MB"})
+
+
+def test_many_records_are_taken_up_to_a_full_queue_and_acknowledged_in_batches() -> None:
+    kafka, refused, batches = Kafka(trades=1), [], []
+    settings = {**IDEMPOTENT, "queue.buffering.max.messages": "3", "message.max.bytes": "1000"}
+    it = Sender(settings, [kafka.bootstrap], "trades", None, lambda r, _: refused.append(r.tag))
+    left = [Outgoing(n, b"%d" % n, bytes(2000 if n == 1 else 1), {"h": b"v"}) for n in range(9)]
+    assert (it.send_many(left), refused) == (4, [1])
+    del left[:4]
+
+    def turn() -> bool:
+        del left[: it.send_many(left)]
+        batches.extend(filter(None, [it.serve(0.01)]))
+        return sum(len(batch.tags) for batch in batches) == 8
+
+    until(turn, "all are acknowledged")
+    told = [pair for batch in batches for pair in zip(batch.offsets, batch.tags, strict=True)]
+    assert told == list(enumerate([0, *range(2, 9)]))
+    assert told == [(m.offset(), int(m.key())) for m in kafka.log("trades")]
+    assert kafka.log("trades")[0].headers() == [("h", b"v")]
+
+
+def test_a_sending_thread_gives_way_while_a_batch_is_reported_but_not_for_ever(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    it = Sender(IDEMPOTENT, ["127.0.0.1:1"], "trades", None, print)
+    it._reports += Outgoing(0, None, None, []), 0, 0, 0.0
+    it.give_way()  # nobody serves
+    monkeypatch.setattr(sender, "GIVE_WAY_SECONDS", 600.0)
+    sending = threading.Thread(target=it.send, args=[Outgoing(1, None, b"", [])], daemon=True)
+    sending.start()
+    sending.join(0.05)
+    assert not it._held.count
+    assert it.serve(0).tags == [0]
+    until(lambda: it._held.count, "the record is taken")
