@@ -26,6 +26,7 @@ SUBCOMMANDS = {
     "sink": "standfast.collect.try_sink",
     "feed": "standfast.feed.command",
     "spool": "standfast.feed.spool_command",
+    "relay": "standfast.relay.command",
     "probe": "standfast.probe.probe",
     "canary": "standfast.probe.canary",
     "events": "standfast.timeline.journals",
@@ -46,6 +47,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
 
   feed        send records that must not be lost: CSV, JSON lines, or a generator
   spool       show what waits in a feed's spool, or send it
+  relay       take records over HTTP from this machine's applications, and spool them
   collect     read topics into a durable sink, nothing lost and nothing twice
   tally       print what a sink holds, as JSON
   audit       hold a sink against the log, record by record

@@ -32,20 +32,23 @@ def earliest(paths: Iterable[Path]) -> float | None:
 
 
 class Expiry:
-    """The expiry of the identity that a client starts with: librdkafka reads its files once."""
+    """The expiry of the identity that a client starts with: librdkafka reads its files once.
+
+    `at` is in Unix seconds, and None without an identity.
+    """
 
     def __init__(self, bootstrap: Sequence[str]) -> None:
         self._folder = folder = clients.identity(",".join(bootstrap))
-        self._at = earliest([folder / clients.OWN, folder / clients.SERVERS]) if folder else None
+        self.at = earliest([folder / clients.OWN, folder / clients.SERVERS]) if folder else None
         self._next = 0.0
 
     def warn(self) -> None:
         """Log a warning, once a day, from SOON days before the expiry."""
-        if self._at is None or (now := time.time()) < max(self._next, self._at - SOON * DAY):
+        if self.at is None or (now := time.time()) < max(self._next, self.at - SOON * DAY):
             return
         self._next = now + DAY
         clients.log("feed").warning(
             "certificates in %s are valid until %s: "
             "install the folder of `standfastctl identity`, and "
-            "restart", self._folder, time.strftime("%F %R UTC", time.gmtime(self._at)),
+            "restart", self._folder, time.strftime("%F %R UTC", time.gmtime(self.at)),
         )  # fmt: skip

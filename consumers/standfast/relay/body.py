@@ -1,0 +1,211 @@
+"""Reads the records in a request's JSON body. Pure.
+
+The envelope is walked here, and not by `json.loads`, so that a key or value is cut out of the
+client's own text: 12.50 stays 12.50. The standard library's scanner validates it and finds its end.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Iterator
+from typing import NamedTuple, NoReturn
+
+from standfast.errors import UserError
+from standfast.feed.sources import unix_ms
+
+MAX_RECORDS = 10_000
+MAX_HEADERS = 100
+# With Kafka's framing and the feed's headers, this stays under the 1,000,000 bytes that a feed
+# takes without asking a broker.
+MAX_RECORD_BYTES = 998_000
+YEAR_10000 = 253_402_300_800_000  # Unix ms
+FIELDS = ("key", "key_base64", "value", "value_base64", "headers", "headers_base64", "event_time")
+
+_SPACE = re.compile(r"[ \t\n\r]*")
+_NAME = re.compile(r'("[^"\\\x00-\x1f]*(?:\\.[^"\\\x00-\x1f]*)*")[ \t\n\r]*:[ \t\n\r]*')
+_NEXT = re.compile(r"[ \t\n\r]*([,}\]])[ \t\n\r]*")
+
+
+class Record(NamedTuple):
+    """A record as `Feed.send_batch` takes it."""
+
+    key: bytes | None
+    value: bytes | None
+    event_time: int | None
+    headers: list[tuple[str, bytes | None]]
+
+
+class TooLarge(UserError):
+    """A request, or a part of it, is over a limit."""
+
+
+def records(body: bytes) -> list[Record]:
+    """Return the one record, or the batch, in `body`. Raises UserError with the field's path."""
+    try:
+        text = body.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        what = f"byte {error.start} is not UTF-8: send UTF-8, and bytes as value_base64"
+        raise UserError("body", what) from None
+    return _Reader(text).request()
+
+
+def _no_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not JSON: send it as a string, or send null")
+
+
+# Numbers are only skipped, so none is too long or too large.
+_decode = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant).raw_decode
+
+
+class _Reader:
+    """A position in the text. Each method reads one JSON value there, and moves past it."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        self._at = len(text) - len(text.lstrip(" \t\n\r"))
+
+    def request(self) -> list[Record]:
+        start = self._at
+        fields = self._fields("body")
+        if next(fields, None) == "records":
+            found = self._batch()
+            if (other := next(fields, None)) is not None:
+                raise UserError(other[:80], 'a batch has one field, "records": remove this one')
+        else:
+            self._at = start
+            found = [self._record("")]
+        if self._at < len(self._text):
+            self._expected("body", 'the end (several records go in {"records": [...]})')
+        return found
+
+    def _batch(self) -> list[Record]:
+        found: list[Record] = []
+        for _ in self._items("records", "[", "]"):
+            if len(found) == MAX_RECORDS:
+                raise TooLarge("records", f"more than {MAX_RECORDS:,}: split the batch")
+            found.append(self._record(f"records[{len(found)}]."))
+        if not found:
+            raise UserError("records", "is empty: send at least one record")
+        return found
+
+    def _record(self, prefix: str) -> Record:
+        parts: dict[str, bytes | None] = {}
+        headers: list[tuple[str, bytes | None]] = []
+        event_time = None
+        whole = prefix[:-1] or "body"
+        for name in self._fields(whole, prefix):
+            place = prefix + name[:80]
+            if name not in FIELDS:
+                known = f'a record has {", ".join(FIELDS)}; a batch has only "records"'
+                raise UserError(place, f"unknown field: {known}")
+            part = name.removesuffix("_base64")
+            if part == "headers":
+                self._headers(place, part != name, headers)
+            elif part == "event_time":
+                event_time = self._event_time(place)
+            elif part in parts:
+                raise UserError(place, f"give {part} or {part}_base64, not both")
+            else:
+                parts[part] = self._bytes(place, part != name)
+        if "value" not in parts:
+            raise UserError(f"{prefix}value", "is missing: give value (or null) or value_base64")
+        key, value = parts.get("key"), parts["value"]
+        size = len(key or b"") + len(value or b"")
+        for name, content in headers:
+            size += len(name.encode()) + len(content or b"")
+        if size > MAX_RECORD_BYTES:
+            what = f"has {size:,} bytes, and the limit is {MAX_RECORD_BYTES:,}: split the record"
+            raise TooLarge(whole, what)
+        return Record(key, value, event_time, headers)
+
+    def _headers(self, place: str, encoded: bool, found: list[tuple[str, bytes | None]]) -> None:
+        if self._text.startswith("null", self._at):
+            self._at += 4
+            return
+        for name in self._fields(place, f"{place}."):
+            here = f"{place}.{name[:80]}"
+            if not name or not name.isprintable():
+                raise UserError(here, "a header's name must be printable text: rename it")
+            if name.lower().startswith("standfast-"):
+                raise UserError(here, "standfast-* headers are the feed's own: rename it")
+            if len(found) == MAX_HEADERS:
+                raise TooLarge(place, f"more than {MAX_HEADERS}: move some into the value")
+            found.append((name, self._bytes(here, encoded)))
+
+    def _event_time(self, place: str) -> int | None:
+        if (given := self._bytes(place, False)) is None:
+            return None
+        try:
+            when = unix_ms(given[:80].decode(errors="replace"))
+        except (ValueError, OverflowError) as error:
+            raise UserError(place, str(error)) from None
+        if not 0 <= when < YEAR_10000:
+            raise UserError(place, "is not in the years 1970 to 9999: send Unix milliseconds")
+        return when
+
+    def _bytes(self, place: str, encoded: bool) -> bytes | None:
+        """A string's text (or what it encodes), None for null, and any other JSON as written."""
+        start = self._at
+        found = self._value(place)
+        if found is None:
+            return None
+        if encoded:
+            try:
+                return base64.b64decode(found if isinstance(found, str) else "?", validate=True)
+            except ValueError:
+                what = "is not base64: send a string of A-Z a-z 0-9 + /, padded with =, on one line"
+                raise UserError(place, what) from None
+        try:
+            return (found if isinstance(found, str) else self._text[start : self._at]).encode()
+        except UnicodeEncodeError:
+            what = "has a lone surrogate, which UTF-8 cannot hold: send the bytes as base64"
+            raise UserError(place, what) from None
+
+    def _value(self, place: str) -> object:
+        try:
+            found, self._at = _decode(self._text, self._at)
+        except json.JSONDecodeError as error:
+            raise UserError(place, f"is not valid JSON: {error}") from None
+        except ValueError as error:
+            raise UserError(place, str(error)) from None
+        except RecursionError:
+            raise UserError(place, "is nested too deeply: send it as a string") from None
+        return found
+
+    def _fields(self, place: str, prefix: str = "") -> Iterator[str]:
+        """Yield an object's field names; the caller reads each one's value."""
+        seen = set()
+        for _ in self._items(place, "{", "}"):
+            if not (match := _NAME.match(self._text, self._at)):
+                self._expected(place, "a field's name in double quotes, and a colon")
+            name = str(self._value(place)) if "\\" in match[1] else match[1][1:-1]
+            if name in seen:
+                raise UserError(prefix + name[:80], "is given twice: keep one")
+            seen.add(name)
+            self._at = match.end()
+            yield name
+
+    def _items(self, place: str, opening: str, closing: str) -> Iterator[None]:
+        """Yield at the start of each item of an object or array; the caller reads it."""
+        text = self._text
+        if not text.startswith(opening, self._at):
+            self._expected(place, f"{opening}...{closing}")
+        space = _SPACE.match(text, self._at + 1)
+        assert space  # it matches the empty string
+        self._at = space.end()
+        more = not text.startswith(closing, self._at)
+        while True:
+            if more:
+                yield
+            match = _NEXT.match(text, self._at)
+            if not match or match[1] not in (",", closing):
+                self._expected(place, f"a comma or {closing}")
+            self._at = match.end()
+            if match[1] == closing:
+                return
+
+    def _expected(self, place: str, what: str) -> NoReturn:
+        found = repr(self._text[self._at : self._at + 20]) if self._text[self._at :] else "the end"
+        raise UserError(place, f"expected {what} at character {self._at}, found {found}")
