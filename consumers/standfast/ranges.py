@@ -189,6 +189,14 @@ class Gather:
         if len(self._chunk) >= CHUNK:
             self.ranges()
 
+    def add_range(self, first: int, last: int) -> None:
+        """Take the numbers from `first` to `last`, however many they are."""
+        if last - first < CHUNK:
+            self.extend(range(first, last + 1))
+        else:
+            with self._lock:
+                self._ranges |= Ranges([(first, last)])
+
     def ranges(self) -> Ranges:
         """All that was added so far."""
         with self._lock:

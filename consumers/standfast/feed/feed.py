@@ -108,7 +108,9 @@ class Feed:
             self.ledger = self._writer.ledger
             self.id = self.ledger.feed
         self._checksums = not (self.ledger and self.ledger.counts_rows)
-        self._header = FEED_HEADER, self.id.encode()
+        self._id = self.id.encode()
+        self._when: int | None = None  # the last event time …
+        self._stamp = b""  # … and its header
         self.done = self.ledger.acknowledged if self.ledger else Ranges()
         self.next_sequence = (self.done.last() or 0) + 1
         self.sent = self.acknowledged = 0
@@ -119,6 +121,7 @@ class Feed:
         self._count_refused(0)
         self.unnoted = Gather()  # acknowledged, but the ledger could not keep it
         self._sent, self._confirmed = Gather(), Gather()
+        self._run = [0, 0]  # first and end of the latest consecutive numbers: not in `_sent` yet
         self._lines: list[str] = []  # acknowledged, and not in the ledger yet
         self._numbers: list[int] = []
         self._noted = False  # whether the ledger has its "# again" line
@@ -179,59 +182,55 @@ class Feed:
         one that does not fit now. `bookmark` is a source's name and the record's place in it: see
         `bookmarks`.
         """
-        if (spool := self._spool) is None:
-            if on_spooled or bookmark:
-                self._needs_spool("on_spooled" if on_spooled else "bookmark")
-            with self._sending:
-                return self._send(key, value, event_time, sequence, headers, on_acknowledged)
-        if sequence is not None:
-            raise UserError("sequence", "a spool gives the numbers: put your own in a header")
-        if type(value) is not bytes or type(key) is not bytes:
-            key, value = _bytes(key), _bytes(value)
-        try:
-            packed = pack_headers(headers) if headers else b""
-            number = spool.append(key, value, event_time, packed, bookmark)
-        except (TooLarge, struct.error) as why:
-            raise _unfit("the record", why) from why
-        if on_spooled or on_acknowledged:
-            self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
-        self.next_sequence = number + 1
-        self.sent += 1
-        if not number & 63:
-            self._sender.give_way()
-        return number
+        # Both paths are inline: each further call would cost a few percent of the feed's rate.
+        if (spool := self._spool) is not None:
+            if sequence is not None:
+                raise UserError("sequence", "a spool gives the numbers: put your own in a header")
+            if type(value) is not bytes or type(key) is not bytes:
+                key, value = _bytes(key), _bytes(value)
+            try:
+                packed = pack_headers(headers) if headers else b""
+                number = spool.append(key, value, event_time, packed, bookmark)
+            except (TooLarge, struct.error) as why:
+                raise _unfit("the record", why) from why
+            if on_spooled or on_acknowledged:
+                self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
+            self.next_sequence = number + 1
+            self.sent += 1
+            if not number & 63:
+                self._sender.give_way()
+            return number
+        if on_spooled or bookmark:
+            self._needs_spool("on_spooled" if on_spooled else "bookmark")
+        with self._sending:
+            number = self.next_sequence if sequence is None else sequence
+            when = time.time_ns() // 1_000_000 if event_time is None else event_time
+            if when != self._when:
+                self._when, self._stamp = when, b"%d" % when
+            own = {
+                FEED_HEADER: self._id,
+                SEQUENCE_HEADER: b"%d" % number,
+                EVENT_TIME_HEADER: self._stamp,
+            }
+            record = Outgoing(number, key, value, [*headers, *own.items()] if headers else own)
+            check = bool(headers) or record.size > PLAIN_BYTES
+            try:
+                if check or on_acknowledged or self.error or not self._sender.send(record):
+                    self._produce(record, check, on_acknowledged)
+            except Unsendable as why:
+                raise RecordRefused(f"record {number}", str(why)) from why
+            run = self._run
+            if number != run[1] or not self.sent:
+                self.pauses.sent()
+                self._sent.add_range(run[0], run[1] - 1)
+                run = self._run = [number, number]
+            self.next_sequence = run[1] = number + 1
+            self.sent += 1
+            return number
 
-    def _send(
-        self,
-        key: bytes | None,
-        value: bytes | None,
-        event_time: int | None,
-        sequence: int | None,
-        headers: Headers,
-        on_acknowledged: Callback | None,
-    ) -> int:
-        number = self.next_sequence if sequence is None else sequence
-        when = time.time_ns() // 1_000_000 if event_time is None else event_time
-        carried = [
-            self._header,
-            (SEQUENCE_HEADER, b"%d" % number),
-            (EVENT_TIME_HEADER, b"%d" % when),
-        ]
-        record = Outgoing(number, key, value, [*headers, *carried] if headers else carried)
-        check = bool(headers) or len(key or b"") + len(value or b"") > PLAIN_BYTES
-        if on_acknowledged:
-            self._callbacks.unacknowledged[number] = on_acknowledged
-        try:
-            self._produce(record, check)
-        except BaseException:
-            self._callbacks.unacknowledged.pop(number, None)
-            raise
-        self.next_sequence = number + 1
-        if not self.sent:
-            self.pauses.sent()
-        self.sent += 1
-        self._sent.add(number)
-        return number
+    def _handed_over(self) -> Ranges:
+        first, end = self._run  # before `_sent`, to which another thread may move it
+        return self._sent.ranges() | Ranges([(first, end - 1)] if first < end else ())
 
     def send_batch(
         self,
@@ -299,7 +298,7 @@ class Feed:
         return not self.missing() & upto if n is None else n not in self.missing()
 
     def _given(self, n: int | None) -> int:
-        last = self._spool.last if self._spool else self._sent.ranges().last() or 0
+        last = self._spool.last if self._spool else self._handed_over().last() or 0
         if n is not None and n > max(last, self.next_sequence - 1):
             raise UserError(f"record {n}", f"has not been sent: the last number is {last}")
         return last if n is None else n
@@ -321,19 +320,23 @@ class Feed:
         """The numbers that this run found it can never send: refused, or damaged in the spool."""
         return self._spool.lost - self._lost_before if self._spool else self._refused.ranges()
 
-    def _produce(self, record: Outgoing, check: bool) -> None:
-        while not self.error:
-            try:
+    def _produce(self, record: Outgoing, check: bool, on_acknowledged: Callback | None) -> None:
+        """Hand over a record, waiting for room. Raises Unsendable and Failure."""
+        if on_acknowledged:
+            self._callbacks.unacknowledged[record.tag] = on_acknowledged
+        try:
+            while not self.error:
                 if check:
                     self._sender.check(record)
                 if self._sender.send(record):
                     return
-            except Unsendable as why:
-                raise RecordRefused(f"record {record.tag}", str(why)) from why
-            if self._stop():
-                raise Failure("feed", f"stopped before record {record.tag} was sent")
-            self._closing.wait(0.005)  # the cluster sets the pace
-        raise Failure("feed", self.error)
+                if self._stop():
+                    raise Failure("feed", f"stopped before record {record.tag} was sent")
+                self._closing.wait(0.005)  # the cluster sets the pace
+            raise Failure("feed", self.error)
+        except BaseException:
+            self._callbacks.unacknowledged.pop(record.tag, None)
+            raise
 
     def outstanding(self) -> int:
         """How many records were handed over and have no answer yet."""
@@ -345,7 +348,7 @@ class Feed:
         """The sequence numbers handed over and not acknowledged; final after close."""
         if self._spool:
             return self._spool.state().waiting | self.lost()
-        return self._sent.ranges() - self._confirmed.ranges()
+        return self._handed_over() - self._confirmed.ranges()
 
     def close(self, drain: float | None = None) -> Ranges:
         """Wait at most `drain` seconds; return what is not acknowledged, or not in the ledger.
@@ -382,7 +385,7 @@ class Feed:
         self._answered += 1
         self._callbacks.unacknowledged.pop(record.tag, None)
         if self._spool:
-            line = aside.describe(record.tag, record.key, record.value, record.headers, str(why))
+            line = aside.describe(record.tag, record.key, record.value, record.pairs, str(why))
             self._spool.refuse(record.tag, line)
         clients.log("feed").error("record %d can never be sent: %s", record.tag, why)
 

@@ -59,7 +59,7 @@ class Pump:
 
     def __init__(self, spool: Spool, sender: Sender) -> None:
         self._spool, self._sender = spool, sender
-        self._header = FEED_HEADER, spool.feed.encode()
+        self._id = spool.feed.encode()
         self._offered: list[Outgoing] = []  # read, and not taken by the sender yet
 
     def turn(self) -> Acknowledged | None:
@@ -79,12 +79,12 @@ class Pump:
         return sender.serve(0)
 
     def _read(self) -> list[Outgoing]:
-        records, feed = [], self._header
-        stamped, stamp = None, (EVENT_TIME_HEADER, b"")
+        records, feed = [], self._id
+        stamped, stamp = None, b""
         for _, number, _, when, key, value, packed, _ in self._spool.take():
             if when != stamped:
-                stamped, stamp = when, (EVENT_TIME_HEADER, b"%d" % when)
-            headers = [feed, (SEQUENCE_HEADER, b"%d" % number), stamp]
-            carried = [*unpack_headers(packed), *headers] if packed else headers
+                stamped, stamp = when, b"%d" % when
+            own = {FEED_HEADER: feed, SEQUENCE_HEADER: b"%d" % number, EVENT_TIME_HEADER: stamp}
+            carried = [*unpack_headers(packed), *own.items()] if packed else own
             records.append(Outgoing(number, key, value, carried))
         return records

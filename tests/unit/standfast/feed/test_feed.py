@@ -286,6 +286,23 @@ def test_what_the_brokers_refuse_for_good_is_told_from_what_a_resume_would_send(
     assert "not acknowledged" not in said
 
 
+def test_numbers_in_any_order_are_missing_until_acknowledged() -> None:
+    f = Feed(["127.0.0.1:1"], "trades")
+    assert not f.missing()
+    for sequence in (0, None, None, 9, 5, None):
+        f.send(b"k", b"v", sequence=sequence)
+    assert f.close(0) == Ranges([(0, 2), (5, 6), (9, 9)])
+
+
+def test_each_record_has_its_own_event_time_behind_the_callers_headers(broker: Kafka) -> None:
+    with Feed([broker.bootstrap], "trades") as f:
+        for when, headers in (0, []), (0, [("a", b"1"), ("a", b"2")]), (5, []):
+            f.send(b"k", b"v", event_time=when, headers=headers)
+    found = [[value for _, value in message.headers()] for message in broker.log("trades")]
+    me = f.id.encode()
+    assert found == [[me, b"1", b"0"], [b"1", b"2", me, b"2", b"0"], [me, b"3", b"5"]]
+
+
 def test_a_full_queue_sets_the_pace(broker: Kafka, tmp_path: Path) -> None:
     with feed(broker, tmp_path, settings={**SAFE, "queue.buffering.max.messages": "2"}) as f:
         for _ in range(20):
