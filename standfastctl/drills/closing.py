@@ -15,6 +15,7 @@ from rich.text import Text
 
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.result import Result
+from standfastctl.drills.spool.last_step import Outcome
 from standfastctl.paths import PROJECT
 
 KINDS = {"sqlite": "SQLite on each host", "postgresql": "PostgreSQL"}
@@ -42,6 +43,21 @@ def closing_table(result: Result, verified: bool) -> Table:
     table.add_row("missing", _count(result.missing))
     table.add_row("twice", _count(result.twice))
     table.add_row("verification", Text("passed", "green") if verified else Text("failed", "red"))
+    return table
+
+
+def spool_table(outcome: Outcome) -> Table:
+    """What became of the producer's records, with a spool and without; of the worst sink."""
+    table = Table(title="All hosts down, then the producer's power cut", title_style="bold")
+    table.add_column(overflow="fold")
+    for name in ("with a spool", "control: none"):
+        table.add_column(name, justify="right", overflow="fold")
+    both = outcome.spooled, outcome.control
+    table.add_row("handed over", *(f"{max(v.reported for v in of.values()):,}" for of in both))
+    for name in outcome.spooled:
+        table.add_row(f"stored by {name}", *(f"{of[name].stored:,}" for of in both))
+    table.add_row("missing", *(_count(max(len(v.missing) for v in of.values())) for of in both))
+    table.add_row("twice", *(_count(max(len(v.twice) for v in of.values())) for of in both))
     return table
 
 

@@ -1,6 +1,7 @@
 """The demo: a lab from nothing, a stream, and everything in turn killed under it.
 
-Exits with 0 only where nothing is missing, nothing is twice, and all that was killed came back.
+Exits with 0 only where nothing is missing, nothing is twice, all that was killed came back, and
+the control without a spool lost records.
 Exits with 3 if all of that holds but a pause was longer than its target.
 """
 
@@ -17,12 +18,14 @@ from pathlib import Path
 from standfastctl import connect, project
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import demo_setup, fab, hosts, monitor, power
-from standfastctl.drills.closing import closing_table, ladder_table, missed, try_next
+from standfastctl.drills.closing import closing_table, ladder_table, missed, spool_table, try_next
 from standfastctl.drills.demo_setup import FOLDER, Failed
 from standfastctl.drills.judge.ladder import SLOW
 from standfastctl.drills.outside import outside
 from standfastctl.drills.result import Result
 from standfastctl.drills.screen import Screen
+from standfastctl.drills.spool.last_step import LastStep, Outcome
+from standfastctl.drills.spool.remote import producer_of
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, Overdue, now, wait_until
 from standfastctl.drills.watch import Watch
@@ -94,6 +97,9 @@ class Demo:
         names = list(self.stream.collectors)
         self.watch = Watch(cluster, self.lab, self.stream.seen, names, TOPIC)
         self.collector = names[0]
+        producer = producer_of(cluster, TOPIC)
+        self.last_step = LastStep(self.lab, self.stream, producer) if producer else None
+        self.outcome: Outcome | None = None
 
     def run(self) -> int:
         """Run the story and the verification, and print the tables. Returns the exit code."""
@@ -106,14 +112,18 @@ class Demo:
         except (Failed, Overdue, LabError, OSError) as error:
             return self.leave_whole(str(error), 1)
         self.screen.console.print(closing_table(result, verified))
+        problems = result.problems()
+        if self.outcome:
+            self.screen.console.print(spool_table(self.outcome))
+            problems += self.outcome.problems()
         self.screen.console.print(ladder_table(result))
-        for problem in result.problems():
+        for problem in problems:
             self.screen.say(problem, "bold red")
         if slow := missed(result):
             self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
         # Do not wrap the commands: they must be copyable from a narrow terminal too.
         self.screen.console.print(try_next(self.cluster, address), soft_wrap=True)
-        return 1 if not (result.good and verified) else SLOW if slow else 0
+        return 1 if problems or not verified else SLOW if slow else 0
 
     def story(self) -> Result:
         """Start the stream, do every fault, stop the stream, and return the result."""
@@ -129,6 +139,9 @@ class Demo:
             self.kill_broker()
             self.steadily()
             self.climb()
+            if self.last_step:
+                say("the relay sends what it spooled: is each of those records in every sink?")
+                self.outcome = self.last_step.outcome()
             say("the feed stops: is every record that was acknowledged in every sink?")
             if not self.stream.stop():
                 raise Failed(f"the feed did not end well: see {self.stream.folder / 'feed.log'}")
@@ -162,7 +175,7 @@ class Demo:
         self.screen.say(f"it is back, every replica in sync again ({self.felt()})", "green")
 
     def climb(self) -> None:
-        """Kill two machines in turn, cut the third one's power, then switch all three on."""
+        """Kill two hosts in turn, cut the power of the third and of the producer, and boot all."""
         host = self.controller()
         self.die(host, f"{host} dies: its cable first, then every process at once. It says nothing")
         self.lives_on("machine's silent death (the controller)", "the others lead every partition")
@@ -172,14 +185,31 @@ class Demo:
         self.die(host, f"{host} dies as well. Nothing may be written now: {last} is alone")
         self.lives_on("second machine's silent death", f"{last}'s guardian lets it write alone")
         self.seen_as("last stand")
+        if step := self.last_step:
+            step.start()
+            self.screen.say(
+                f"{step.host} produces through its relay, and a control without a spool"
+            )
         self.screen.say(f"the power of {last} is cut, with all three off now", "bold yellow")
         self.killed.append(last)
         with outside():
             self.lab.cut(last)
         self.screen.say("nobody is left. What was acknowledged lies on the disks", "yellow")
+        if step:
+            self.cut_producer(step)
         self.seen_as("down")
         self.power_on()
         self.seen_as("full")
+
+    def cut_producer(self, step: LastStep) -> None:
+        """With no host up, let the applications go on, cut their machine's power, and boot it."""
+        say = self.screen.say
+        self.killed.append(step.host)
+        spooled = step.cut()
+        say(f"{step.host} spooled {spooled:,} more records, then its power was cut", "bold yellow")
+        step.boot(say)
+        self.killed.remove(step.host)
+        say(f"{step.host} is back: its relay takes records with no broker to reach", "green")
 
     def seen_as(self, state: str) -> None:
         """Stay on a rung until the monitor has seen it."""
@@ -249,6 +279,8 @@ class Demo:
             for host in self.killed:
                 say(f"switching {host} on again")
             power.boot(self.lab, self.killed, say)
+            if self.last_step:
+                self.last_step.end()
             self.stream.stop()
             say("the feed is stopped")
             if self.stream.faults or self.killed:

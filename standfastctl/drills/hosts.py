@@ -16,15 +16,16 @@ from standfastctl.cluster.roll.commands import tool
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 
 ASKED = 180.0  # seconds that a sink of a million records may take to be looked through
-TIMES = """
-import json, pathlib, sys
+QUERY = """
+import hashlib, json, pathlib, sys
 from standfast.collect.config import load
 sink = load(pathlib.Path(sys.argv[1])).open_sink(create=False)
 sink.open()
-print(json.dumps([list(row) for row in sink.rows(
-    "SELECT DISTINCT partition, stored_at FROM records WHERE feed = ? "
-    "ORDER BY partition, stored_at", (sys.argv[2],))]))
+print(json.dumps([list(row) for row in sink.rows(*json.loads(sys.argv[2]))],
+    default=lambda data: hashlib.blake2b(data, digest_size=6).hexdigest()))
 """
+TIMES = """SELECT DISTINCT partition, stored_at FROM records WHERE feed = ?
+    ORDER BY partition, stored_at"""
 
 
 @dataclass(frozen=True)
@@ -104,18 +105,22 @@ def tally(
     return found
 
 
+def sink_query(collector: str, sql: str, *values: object, config: str = COLLECTOR) -> str:
+    """Return a host's command that prints a query's rows as JSON, with bytes as a short hash."""
+    words = shlex.join([QUERY, config.format(collector), json.dumps([sql, values])])
+    return tool(
+        'export PYTHONPATH="$(dirname "$(dirname "$(command -v standfast)")")/lib" '
+        f"PYTHONDONTWRITEBYTECODE=1; runuser -u standfast -- python3 -c {words}"
+    )
+
+
 def stored_times(
     cluster: Cluster, host: str, collector: str, feed: str, config: str = COLLECTOR
 ) -> dict[int, list[int]]:
     """By partition, when (Unix ms, ascending) a sink stored records of a feed."""
-    path = config.format(collector)
-    inner = (
-        'export PYTHONPATH="$(dirname "$(dirname "$(command -v standfast)")")/lib" '
-        f"PYTHONDONTWRITEBYTECODE=1; "
-        f"runuser -u standfast -- python3 -c {shlex.quote(TIMES)} {path} {feed}"
-    )
+    query = sink_query(collector, TIMES, feed, config=config)
     times: dict[int, list[int]] = {}
-    for partition, at in json.loads(connect.run(cluster, host, tool(inner), ASKED)):
+    for partition, at in json.loads(connect.run(cluster, host, query, ASKED)):
         times.setdefault(partition, []).append(at)
     return times
 

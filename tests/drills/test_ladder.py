@@ -20,10 +20,14 @@ from standfastctl.drills import faults
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab
 from standfastctl.drills.faults.damage import FLIP
+from standfastctl.drills.faults.machines import blackout
 from standfastctl.drills.ground import Entry, Ground
 from standfastctl.drills.judge import ladder
 from standfastctl.drills.judge.log import in_log
 from standfastctl.drills.plan import Planned
+from standfastctl.drills.spool import judge
+from standfastctl.drills.spool.last_step import LastStep
+from standfastctl.drills.spool.remote import producer_of
 from standfastctl.lab.machine import Lab
 from tests.drills.conftest import loaded, nothing_is_lost, said
 from tests.drills.own_topic import judged, lost, send, topic
@@ -70,6 +74,16 @@ def ground(
         yield it
 
 
+@pytest.fixture(scope="module")
+def last_step(ground: Ground) -> Iterator[LastStep | None]:
+    """None on a lab without a producer."""
+    host = producer_of(ground.cluster, ground.stream.topic)
+    step = LastStep(ground.lab, ground.stream, host) if host else None
+    yield step
+    if step:
+        step.end()
+
+
 def test_one_machine_dies_and_a_second_and_the_power_of_the_lone_survivor(ground: Ground) -> None:
     """The controller first. Then all are switched on again."""
     hosts = tuple(ground.cluster.hosts)
@@ -83,13 +97,20 @@ def test_two_machines_die_at_once(ground: Ground) -> None:
 
 
 def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_rolled(
-    ground: Ground, tmp_path: Path
+    ground: Ground, last_step: LastStep | None, tmp_path: Path
 ) -> None:
     """Each host has a damaged copy of another partition, the first a damaged ZooKeeper log too.
 
     Beside the load two topics that differ in one setting: what is not flushed must be lost, or
-    this cuts nothing; and the judge must see it.
+    this cuts nothing; and the judge must see it. While the hosts are down, the producer loses
+    power too.
     """
+
+    def meanwhile() -> None:
+        if last_step:
+            last_step.cut()
+            last_step.boot(print)
+
     cluster = ground.cluster
     (tmp_path / "changed").mkdir()
     changed = inventory_with(
@@ -103,12 +124,14 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
             cluster, "control-unflushed", 3, flush_messages=NEVER, min_insync_replicas="2"
         ) as careless,
     ):
+        if last_step:
+            last_step.start()
         flip = f"python3 -c {shlex.quote(FLIP)}"
         for number, host in enumerate(cluster.hosts):
             ground.run(host, f"{flip} active {ground.stream.topic} {number}")
         ground.run(next(iter(cluster.hosts)), f"{flip} zookeeper -")
         streams = [send(cluster, tmp_path / name, name, 300) for name in (kept, careless)]
-        faults.strike(ground, Planned("power cut on all", tuple(cluster.hosts)))
+        blackout(ground, meanwhile)
         ledgers = [read_ledger(stream.ledger) for stream in streams]
         verdicts = [
             judged(in_log(cluster, s.topic, s.feed), of)
@@ -128,6 +151,16 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
         )
         assert runs == live != waiting, f"{host} came back on what was merely staged"
     assert deploy(cluster.path).code == 0
+
+
+def test_what_was_spooled_with_all_hosts_down_is_in_every_sink_and_the_control_lost_records(
+    last_step: LastStep | None,
+) -> None:
+    if not last_step:
+        pytest.skip("the inventory has no producer")
+    outcome = last_step.outcome()
+    print(f"{outcome.spooled}; the control lost {judge.lost(outcome.control)}")
+    assert outcome.problems() == []
 
 
 def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:

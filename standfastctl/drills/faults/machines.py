@@ -30,6 +30,20 @@ def power_cut(it: Ground, planned: Planned) -> None:
     _deaths(it, planned, "power cut", it.cut)
 
 
+def blackout(it: Ground, meanwhile: Callable[[], object]) -> None:
+    """Cut the power of all hosts at once, call `meanwhile`, and boot them again."""
+    targets = list(it.cluster.hosts)
+
+    def strike() -> None:
+        it.cut(*targets)
+        meanwhile()
+
+    try:
+        _lights_out(it, "power cut", targets, strike)
+    finally:
+        back(it, targets, "after a power cut")
+
+
 def power_off(it: Ground, planned: Planned) -> None:
     """Shut the machines down cleanly, every service first; then boot them."""
     targets = targets_of(it, planned)

@@ -1,0 +1,1 @@
+"""Drills of the spool: applications on a producer's machine, and what became of their records."""
