@@ -10,7 +10,7 @@ import base64
 import json
 import re
 from collections.abc import Iterator
-from typing import NamedTuple, NoReturn
+from typing import NoReturn
 
 from standfast.errors import UserError
 from standfast.feed.sources import unix_ms
@@ -21,20 +21,27 @@ MAX_HEADERS = 100
 # takes without asking a broker.
 MAX_RECORD_BYTES = 998_000
 YEAR_10000 = 253_402_300_800_000  # Unix ms
-FIELDS = ("key", "key_base64", "value", "value_base64", "headers", "headers_base64", "event_time")
+# By field: the part of the record that it gives, and whether in base64.
+FIELDS = {
+    "key": ("key", False),
+    "key_base64": ("key", True),
+    "value": ("value", False),
+    "value_base64": ("value", True),
+    "headers": ("headers", False),
+    "headers_base64": ("headers", True),
+    "event_time": ("event_time", False),
+}
 
-_SPACE = re.compile(r"[ \t\n\r]*")
-_NAME = re.compile(r'("[^"\\\x00-\x1f]*(?:\\.[^"\\\x00-\x1f]*)*")[ \t\n\r]*:[ \t\n\r]*')
-_NEXT = re.compile(r"[ \t\n\r]*([,}\]])[ \t\n\r]*")
+_S = r"[ \t\n\r]*"
+_NAME = rf'"([^"\\\x00-\x1f]*(?:\\.[^"\\\x00-\x1f]*)*)"{_S}:{_S}'
+# Each matches up to the next value, or else past the end of the object or array.
+_FIRST_FIELD = re.compile(rf"{_S}\{{{_S}(?:{_NAME}|\}}{_S})").match
+_NEXT_FIELD = re.compile(rf"{_S}(?:,{_S}{_NAME}|\}}{_S})").match
+_FIRST_ITEM = re.compile(rf"\[{_S}(\])?").match
+_NEXT_ITEM = re.compile(rf"{_S}(?:,|(\]))").match
 
-
-class Record(NamedTuple):
-    """A record as `Feed.send_batch` takes it."""
-
-    key: bytes | None
-    value: bytes | None
-    event_time: int | None
-    headers: list[tuple[str, bytes | None]]
+# Key, value, event time and headers, as `Feed.send_batch` takes them.
+Record = tuple[bytes | None, bytes | None, int | None, list[tuple[str, bytes | None]]]
 
 
 class TooLarge(UserError):
@@ -51,6 +58,16 @@ def records(body: bytes) -> list[Record]:
     return _Reader(text).request()
 
 
+def _event_time(given: bytes, prefix: str) -> int:
+    try:
+        when = unix_ms(given[:80].decode(errors="replace"))
+        if not 0 <= when < YEAR_10000:
+            raise ValueError("is not in the years 1970 to 9999: send Unix milliseconds")
+    except (ValueError, OverflowError) as error:
+        raise UserError(f"{prefix}event_time", str(error)) from None
+    return when
+
+
 def _no_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON: send it as a string, or send null")
 
@@ -64,17 +81,16 @@ class _Reader:
 
     def __init__(self, text: str) -> None:
         self._text = text
-        self._at = len(text) - len(text.lstrip(" \t\n\r"))
+        self._at = 0
 
     def request(self) -> list[Record]:
-        start = self._at
         fields = self._fields("body")
         if next(fields, None) == "records":
             found = self._batch()
             if (other := next(fields, None)) is not None:
                 raise UserError(other[:80], 'a batch has one field, "records": remove this one')
         else:
-            self._at = start
+            self._at = 0
             found = [self._record("")]
         if self._at < len(self._text):
             self._expected("body", 'the end (several records go in {"records": [...]})')
@@ -82,10 +98,16 @@ class _Reader:
 
     def _batch(self) -> list[Record]:
         found: list[Record] = []
-        for _ in self._items("records", "[", "]"):
+        match = _FIRST_ITEM(self._text, self._at)
+        while match and not match[1]:
             if len(found) == MAX_RECORDS:
                 raise TooLarge("records", f"more than {MAX_RECORDS:,}: split the batch")
+            self._at = match.end()
             found.append(self._record(f"records[{len(found)}]."))
+            match = _NEXT_ITEM(self._text, self._at)
+        if not match:
+            self._expected("records", "a comma or ]" if found else "[record, ...]")
+        self._at = match.end()
         if not found:
             raise UserError("records", "is empty: send at least one record")
         return found
@@ -93,22 +115,18 @@ class _Reader:
     def _record(self, prefix: str) -> Record:
         parts: dict[str, bytes | None] = {}
         headers: list[tuple[str, bytes | None]] = []
-        event_time = None
         whole = prefix[:-1] or "body"
         for name in self._fields(whole, prefix):
-            place = prefix + name[:80]
             if name not in FIELDS:
                 known = f'a record has {", ".join(FIELDS)}; a batch has only "records"'
-                raise UserError(place, f"unknown field: {known}")
-            part = name.removesuffix("_base64")
+                raise UserError(prefix + name[:80], f"unknown field: {known}")
+            part, encoded = FIELDS[name]
             if part == "headers":
-                self._headers(place, part != name, headers)
-            elif part == "event_time":
-                event_time = self._event_time(place)
+                self._headers(prefix + name, encoded, headers)
             elif part in parts:
-                raise UserError(place, f"give {part} or {part}_base64, not both")
+                raise UserError(prefix + name, f"give {part} or {part}_base64, not both")
             else:
-                parts[part] = self._bytes(place, part != name)
+                parts[part] = self._bytes(prefix + name, encoded)
         if "value" not in parts:
             raise UserError(f"{prefix}value", "is missing: give value (or null) or value_base64")
         key, value = parts.get("key"), parts["value"]
@@ -118,7 +136,8 @@ class _Reader:
         if size > MAX_RECORD_BYTES:
             what = f"has {size:,} bytes, and the limit is {MAX_RECORD_BYTES:,}: split the record"
             raise TooLarge(whole, what)
-        return Record(key, value, event_time, headers)
+        when = parts.get("event_time")
+        return key, value, None if when is None else _event_time(when, prefix), headers
 
     def _headers(self, place: str, encoded: bool, found: list[tuple[str, bytes | None]]) -> None:
         if self._text.startswith("null", self._at):
@@ -133,17 +152,6 @@ class _Reader:
             if len(found) == MAX_HEADERS:
                 raise TooLarge(place, f"more than {MAX_HEADERS}: move some into the value")
             found.append((name, self._bytes(here, encoded)))
-
-    def _event_time(self, place: str) -> int | None:
-        if (given := self._bytes(place, False)) is None:
-            return None
-        try:
-            when = unix_ms(given[:80].decode(errors="replace"))
-        except (ValueError, OverflowError) as error:
-            raise UserError(place, str(error)) from None
-        if not 0 <= when < YEAR_10000:
-            raise UserError(place, "is not in the years 1970 to 9999: send Unix milliseconds")
-        return when
 
     def _bytes(self, place: str, encoded: bool) -> bytes | None:
         """A string's text (or what it encodes), None for null, and any other JSON as written."""
@@ -177,34 +185,20 @@ class _Reader:
     def _fields(self, place: str, prefix: str = "") -> Iterator[str]:
         """Yield an object's field names; the caller reads each one's value."""
         seen = set()
-        for _ in self._items(place, "{", "}"):
-            if not (match := _NAME.match(self._text, self._at)):
-                self._expected(place, "a field's name in double quotes, and a colon")
-            name = str(self._value(place)) if "\\" in match[1] else match[1][1:-1]
+        match = _FIRST_FIELD(self._text, self._at)
+        while match and (name := match[1]) is not None:
+            if "\\" in name:
+                self._at = match.start(1) - 1
+                name = str(self._value(place))
             if name in seen:
                 raise UserError(prefix + name[:80], "is given twice: keep one")
             seen.add(name)
             self._at = match.end()
             yield name
-
-    def _items(self, place: str, opening: str, closing: str) -> Iterator[None]:
-        """Yield at the start of each item of an object or array; the caller reads it."""
-        text = self._text
-        if not text.startswith(opening, self._at):
-            self._expected(place, f"{opening}...{closing}")
-        space = _SPACE.match(text, self._at + 1)
-        assert space  # it matches the empty string
-        self._at = space.end()
-        more = not text.startswith(closing, self._at)
-        while True:
-            if more:
-                yield
-            match = _NEXT.match(text, self._at)
-            if not match or match[1] not in (",", closing):
-                self._expected(place, f"a comma or {closing}")
-            self._at = match.end()
-            if match[1] == closing:
-                return
+            match = _NEXT_FIELD(self._text, self._at)
+        if not match:
+            self._expected(place, '} or a comma and "name":' if seen else '{"name": ...}')
+        self._at = match.end()
 
     def _expected(self, place: str, what: str) -> NoReturn:
         found = repr(self._text[self._at : self._at + 20]) if self._text[self._at :] else "the end"

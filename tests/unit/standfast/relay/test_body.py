@@ -60,14 +60,14 @@ def test_text_bytes_null_headers_and_times(text, record):
         ('{"value": 1, "key": "\\udc00"}', ".key", "lone surrogate"),
         ('{"value": ' + "[" * 200_000 + "}", ".value", "nested too deeply"),
         ('{"value": "a\nb"}', ".value", "not valid JSON"),
-        ('{"value": 012}', "", "expected a comma"),
-        ('{"value": 1,}', "", "expected a field's name"),
-        ('{"value": 1]', "", "expected a comma or }"),
-        ('"text"', "", "expected {...}"),
+        ('{"value": 012}', "", "expected } or a comma"),
+        ('{"value": 1,}', "", "expected } or a comma"),
+        ('{"value": 1]', "", "expected } or a comma"),
+        ('"text"', "", 'expected {"name": ...}'),
         ('{"value_base64": "a-b_"}', ".value_base64", "not base64"),
         ('{"value_base64": "é"}', ".value_base64", "not base64"),
         ('{"value_base64": 1234}', ".value_base64", "not base64"),
-        ('{"value": 1, "headers": [["a", "b"]]}', ".headers", "expected {...}"),
+        ('{"value": 1, "headers": [["a", "b"]]}', ".headers", 'expected {"name": ...}'),
         ('{"value": 1, "headers": {"a": 1, "a": 2}}', ".headers.a", "twice"),
         ('{"value": 1, "headers": {"Standfast-Feed": "x"}}', ".headers.Standfast-Feed", "own"),
         ('{"value": 1, "headers": {"a\\u0000": "x"}}', ".headers.a\0", "printable"),
@@ -134,4 +134,4 @@ def test_an_edited_body_is_refused_or_read_as_a_json_parser_reads_it(at, cut, pu
         found = records(text.encode())
         wanted = [record["value"] for record in json.loads(text)["records"]]
         for record, value in zip(found, wanted, strict=True):
-            assert value == (record.value.decode() if type(value) is str else json.loads(record[1]))
+            assert value == (record[1].decode() if type(value) is str else json.loads(record[1]))
