@@ -4,8 +4,10 @@ consumers/standfast/relay/body.py:
   tests: [standfast/relay/test_body]
   without:
     - why: A JSON value is cut out of the client's text, not written anew.
-      text: self._text[start : self._at]).encode()
-      becomes: json.dumps(json.loads(self._text[start : self._at]))).encode()
+      text: |-
+        self._text[start : self._at]).encode()
+      becomes: |-
+        json.dumps(json.loads(self._text[start : self._at]))).encode()
     - why: A field that is given twice is refused.
       text: seen.add(name)
       becomes: pass
