@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import deque
 from typing import TYPE_CHECKING
 
@@ -75,7 +76,10 @@ class Pump:
             return sender.serve(0)
         if sender.flying:
             return sender.serve(BUSY_SECONDS)
-        spool.synced.wait(BUSY_SECONDS if spool.busy else IDLE_SECONDS)
+        if spool.busy:  # to wake at each sync would take the GIL from the caller that waits for it
+            time.sleep(BUSY_SECONDS)
+        else:
+            spool.synced.wait(IDLE_SECONDS)
         return sender.serve(0)
 
     def _read(self) -> list[Outgoing]:

@@ -5,6 +5,7 @@ The two state files take the line in turn, and each segment begins with it.
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import re
@@ -61,14 +62,14 @@ class Checkpoint:
 def load(path: Path) -> Checkpoint | None:
     """Return the checkpoint that a file begins with, or None if it is missing or damaged.
 
-    Raises UserError for a newer version, and PermissionError.
+    Raises UserError for a newer version, and OSError.
     """
     try:
         with path.open("rb") as file:
             found = LINE.fullmatch(file.readline(LONGEST))
-    except PermissionError:
-        raise
-    except OSError:
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.EIO):
+            raise
         return None
     if not found or int(found[1], 16) != crc32(found[2]):
         return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import re
-from itertools import pairwise
+from itertools import pairwise, repeat
 from struct import Struct
 from typing import TYPE_CHECKING
 from zlib import crc32
@@ -46,8 +46,7 @@ def segment_sizes(folder: Path) -> dict[int, int]:
     return dict(sorted(sizes.items()))
 
 
-def pack(
-    salt: int,
+def body(
     kind: int,
     number: int,
     arrival: int = 0,
@@ -56,13 +55,18 @@ def pack(
     value: bytes | None = None,
     headers: bytes = b"",
 ) -> bytes:
-    """Return one frame. Times are in Unix milliseconds."""
-    fields = FIELDS.pack(
-        MAGIC, kind, number, arrival, event_time,
-        -1 if key is None else len(key), -1 if value is None else len(value), len(headers),
-    )  # fmt: skip
-    body = b"".join((fields, key or b"", value or b"", headers))
-    return CHECK.pack(crc32(body, salt)) + body
+    """Return a frame without its checksum. Times are in Unix milliseconds."""
+    keys, values = -1 if key is None else len(key), -1 if value is None else len(value)
+    fields = FIELDS.pack(MAGIC, kind, number, arrival, event_time, keys, values, len(headers))
+    return b"".join((fields, key or b"", value or b"", headers))
+
+
+def checksummed(salt: int, bodies: list[bytes]) -> bytes:
+    """Return the frames of these bodies, one after the other."""
+    parts = [b""] * (2 * len(bodies))
+    parts[::2] = map(CHECK.pack, map(crc32, bodies, repeat(salt)))
+    parts[1::2] = bodies
+    return b"".join(parts)
 
 
 def pack_headers(headers: Sequence[tuple[str, str | bytes | None]]) -> bytes:

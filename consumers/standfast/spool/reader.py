@@ -88,7 +88,7 @@ class Reader:
         oldest = self._chunks[0] if self._chunks else None
         head = (oldest.numbers[0], *oldest.position) if oldest else (self.next, *self._position)
         if exact or len(self.flying) <= EXACT_RECORDS:
-            answered = Ranges([(0, self.next - 1)]) - Ranges.of_sorted(sorted(self.flying))
+            answered = Ranges([(0, self.next - 1)]) - Ranges.of_batch(self.flying)
         else:
             answered = Ranges([(0, head[0] - 1)])
         others = self.set_aside | self.damaged | Ranges.of(self.refused)

@@ -19,12 +19,14 @@ from dataclasses import replace
 from functools import partial
 from hashlib import blake2b
 from itertools import chain
+from time import time_ns
 from typing import TYPE_CHECKING, NamedTuple
 
 from standfast.errors import Failure, UserError
 from standfast.ranges import Ranges
 from standfast.records import LARGEST_RECORD
 from standfast.spool import aside, checkpoint, frames, keys, recovery, state
+from standfast.spool.frames import MAGIC, RECORD
 from standfast.spool.reader import Reader
 from standfast.spool.writer import NO_SPACE, SpoolFull, Writer
 from standfast.textfile import sync_folder
@@ -37,7 +39,7 @@ DEFAULT_BYTES, LEAST_BYTES = 2**30, 2**16
 GROUP_SECONDS = 0.005  # a record that nobody waits for is synced after so long
 RELEASE_SECONDS = 0.01  # between checkpoints that records wait for; more on a slow disk
 ROUTINE_SECONDS = 0.25  # between other checkpoints
-FRAME_BYTES = frames.HEAD.size
+FRAME_BYTES, FIELDS = frames.HEAD.size, frames.FIELDS.pack
 
 Entry = tuple[bytes | None, bytes | None, int | None, bytes]  # key, value, event time, headers
 
@@ -131,25 +133,33 @@ class Spool:
         """Take a record, and return its number. `bookmark`, a source and a place in it, reaches the
         disk if and only if the record does. Raises SpoolFull, TooLarge, and Failure once stopped.
         """
-        writer, now = self._writer, time.time_ns() // 1_000_000
-        size = FRAME_BYTES + len(key or b"") + len(value or b"") + len(headers)
+        # Once for each record, so `frames.body` is written out.
+        writer, now = self._writer, time_ns() // 1_000_000
+        when = now if event_time is None else event_time
+        k, v = -1 if key is None else len(key), -1 if value is None else len(value)
+        content = (key or b"") + (value or b"") + headers
+        size = FRAME_BYTES + len(content)
         with writer.lock:
             while size > writer.room:
                 self._make_room(size)
-            number = writer.add(now, now if event_time is None else event_time, key, value, headers)
-            if bookmark:
-                writer.bookmark = bookmark
+            number, pending = writer.next, writer.pending
+            frame = FIELDS(MAGIC, RECORD, number, now, when, k, v, len(headers)) + content
+            if not pending:
+                writer.unsynced.set()
+            writer.room -= size
+            writer.next, writer.bookmark = number + 1, bookmark or writer.bookmark
+            pending.append(frame)
             return number
 
     def append_batch(self, entries: Sequence[Entry], idempotency_key: str | None) -> Receipt:
         """Take all records or none, in one group. Raises as `append` does, and KeyReused."""
-        writer, now = self._writer, time.time_ns() // 1_000_000
+        writer, now = self._writer, time_ns() // 1_000_000
         size = sum(FRAME_BYTES + len(k or b"") + len(v or b"") + len(h) for k, v, _, h in entries)
         name = digest = b""
         if idempotency_key is not None:
             name = _digest([idempotency_key.encode(errors="surrogatepass")])
             digest = _digest(
-                frames.pack(0, 0, when is None, 0, when or 0, key, value, headers)
+                frames.body(0, when is None, 0, when or 0, key, value, headers)
                 for key, value, when, headers in entries
             )
             size += FRAME_BYTES + len(name) + keys.VALUE.size
@@ -161,14 +171,14 @@ class Spool:
                 raise keys.KeyReused(f"idempotency key {idempotency_key!r}", what)
             if known:
                 return Receipt(known.first, known.last, True)
-            first, last, salt = writer.next, writer.next + len(entries) - 1, writer.salt
+            first, last = writer.next, writer.next + len(entries) - 1
             group = [
-                frames.pack(salt, frames.RECORD, n, now, now if when is None else when, k, v, h)
+                frames.body(RECORD, n, now, now if when is None else when, k, v, h)
                 for n, (k, v, when, h) in enumerate(entries, first)
             ]
             if name:
                 value = keys.VALUE.pack(first, digest)
-                group.append(frames.pack(salt, frames.KEY, last, now, 0, name, value))
+                group.append(frames.body(frames.KEY, last, now, 0, name, value))
                 self._keys.recent[name] = keys.Batch(first, last, digest, now)
             writer.pending += group
             writer.room, writer.next = writer.room - size, last + 1
@@ -251,15 +261,15 @@ class Spool:
         """Return the next records to send; none if none wait or too many are unanswered."""
         writer, reader = self._writer, self._reader
         with self._lock:
-            if not self.unread or not reader.has_room():
+            if not reader.has_room():
                 return []
-        if (
-            reader.next >= writer.checkpoint.next
-            and time.monotonic() > self._saved_at + self._pause
-        ):
-            self._checkpoint()
         records: list[frames.Frame] = []
-        while not records and reader.next < writer.checkpoint.next:
+        while not records and self.unread:
+            due = time.monotonic() > self._saved_at + self._pause
+            if reader.next >= writer.checkpoint.next and due:
+                self._checkpoint()
+            if reader.next >= writer.checkpoint.next:
+                break
             with self._lock:
                 records = reader.read(writer.checkpoint, self._end, list(writer.sizes))
         return records

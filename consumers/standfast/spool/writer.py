@@ -18,7 +18,7 @@ from standfast.errors import Failure
 from standfast.ranges import Ranges
 from standfast.spool import frames
 from standfast.spool.checkpoint import write
-from standfast.spool.frames import COMMIT, HEAD, RECORD, SYNCED, pack
+from standfast.spool.frames import CHECK, COMMIT, HEAD, SYNCED, body, checksummed
 from standfast.spool.recovery import bookmarked
 from standfast.textfile import sync_folder
 
@@ -58,7 +58,7 @@ class Writer:
         self.lock = threading.Lock()
         self.changed = threading.Condition(self.lock)  # a sync has ended, or room was freed
         self.unsynced = threading.Event()  # set by the first record of a group
-        self.pending: list[bytes] = []
+        self.pending: list[bytes] = []  # frames, without their checksums
         self.bookmark: tuple[str, str] | None = None  # of the last pending record
         self.room = 0  # allocated bytes that are free for records
         self._file: int | None = None
@@ -68,19 +68,6 @@ class Writer:
     def spooled(self, last: int) -> Ranges:
         """Return the spool's numbers, of this run up to `last`."""
         return self.checkpoint.spooled | Ranges([(self._first, last)] * (last >= self._first))
-
-    def add(
-        self, arrival: int, when: int, key: bytes | None, value: bytes | None, headers: bytes
-    ) -> int:
-        """Add a record for which there is room, and return its number."""
-        number = self.next
-        frame = pack(self.salt, RECORD, number, arrival, when, key, value, headers)
-        if not self.pending:
-            self.unsynced.set()
-        self.pending.append(frame)
-        self.room -= len(frame)
-        self.next = number + 1
-        return number
 
     def reserve(self, size: int) -> None:
         """Make `room` at least `size`. May release the lock. Raises SpoolFull and Failure."""
@@ -92,12 +79,13 @@ class Writer:
         most = self.checkpoint.max_bytes
         limit = min(SEGMENT_BYTES, most // 8)
         try:
-            if self._file is not None and self.sizes[self._segment] - self.room + size > limit:
+            used = self._file is not None and self._segment < self.next
+            if used and self.sizes[self._segment] - self.room + size > limit:
                 self.seal()
             if self._file is None:
                 self.begin()
             needed = size - self.room
-            free = most - sum(self.sizes.values())
+            free = most - sum(self.sizes.values()) - frames.PAGE  # for the next segment's start
             if needed <= free:
                 self._allocate(max(needed, min(free, limit // 4, ALLOCATED_BYTES)))
                 return
@@ -120,7 +108,7 @@ class Writer:
     def begin(self) -> None:
         """Start a segment. A file of its name holds no spooled record. Raises OSError."""
         head = replace(self.checkpoint, spooled=self.spooled(self.durable.last), next=self.next)
-        start = head.line() + pack(self.salt, SYNCED, self.next - 1)
+        start = head.line() + checksummed(self.salt, [body(SYNCED, self.next - 1)])
         path = frames.segment_path(self._folder, self.next)
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o666)
         self.sizes[self.next] = 0
@@ -166,21 +154,22 @@ class Writer:
         assert self._file is not None
         last, bookmarks = self.next - 1, self.durable.bookmarks
         source = place = None
-        if self.bookmark:
-            bookmarks = bookmarked(bookmarks, *self.bookmark)
-            source, place = (text.encode() for text in self.bookmark)
-        commit = pack(self.salt, COMMIT, last, 0, 0, source, place)
-        group = b"".join([*self.pending, commit])
-        self.pending, self.bookmark, self._syncing = [], None, True
-        self.room -= len(commit) + HEAD.size
+        if bookmark := self.bookmark:
+            bookmarks = bookmarked(bookmarks, *bookmark)
+            source, place = (text.encode() for text in bookmark)
+        commit = body(COMMIT, last, 0, 0, source, place)
+        pending, self.pending, self.bookmark, self._syncing = self.pending, [], None, True
+        self.room -= CHECK.size + len(commit) + HEAD.size
         failure: BaseException | None = None
         if not alone:
             self.lock.release()
         try:
+            group = checksummed(self.salt, [*pending, commit])
             write(self._file, group, self._offset)
             os.fdatasync(self._file)
             # Needs no sync: where it survives, it tells damage in the group from a torn write.
-            write(self._file, pack(self.salt, SYNCED, last), self._offset + len(group))
+            synced = checksummed(self.salt, [body(SYNCED, last)])
+            write(self._file, synced, self._offset + len(group))
         except OSError as error:
             failure = error
         except BaseException:  # KeyboardInterrupt: the next sync writes the group again
@@ -194,7 +183,7 @@ class Writer:
                 self._offset += len(group) + HEAD.size
                 self.durable = Durable(last, (self._segment, self._offset), bookmarks)
             elif isinstance(failure, InterruptedError):
-                self.pending.insert(0, group)
+                self.pending[:0], self.bookmark = pending, self.bookmark or bookmark
             else:
                 self.fail(failure)
             self.changed.notify_all()
