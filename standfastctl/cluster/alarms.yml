@@ -263,11 +263,12 @@ feed-spool:
   lag: 90
   by: Prometheus
   do: "`standfast spool DIR` on its machine says which; then do as for a relay's `spool-age`, `spool-full` or `spool-loss`"
-  rule: >-  # a relay's spools have their machine's alarms
+  rule: >-  # a deployed relay's spools have their machine's alarms
     count by (feed, topic) (
-      standfast_spool_oldest_seconds{job!="standfast"} > 60
-      or standfast_spool_used_bytes{job!="standfast"} / standfast_spool_limit_bytes >= 0.8
-      or standfast_spool_set_aside_records{job!="standfast"} + standfast_spool_damaged_records > 0)
+      standfast_spool_oldest_seconds > 60
+      or standfast_spool_used_bytes / standfast_spool_limit_bytes >= 0.8
+      or standfast_spool_set_aside_records + standfast_spool_damaged_records > 0)
+    unless on (feed, topic) standfast_spool_limit_bytes{job="standfast", owner="relay"}
 above-promise:
   means: the last day's volume exceeds `promise.bytes_per_day`; the disks may not hold the promised retention
   after: 30 s

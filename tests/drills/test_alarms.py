@@ -24,7 +24,15 @@ from confluent_kafka import TopicPartition
 from standfast.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
-from standfastctl.cluster.files.layout import ALERTS, DATA, IDENTITIES, METRICS, SETS, STANDFAST
+from standfastctl.cluster.files.layout import (
+    ALERTS,
+    DATA,
+    IDENTITIES,
+    METRICS,
+    SETS,
+    SPOOLS,
+    STANDFAST,
+)
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.monitoring.rules import SCRAPE, Alarm, alarms
 from standfastctl.cluster.reassignment.throttle import COPIES
@@ -47,6 +55,14 @@ TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a lin
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 LETTERS = "trades.dead-letter"
 FLIPS = f"python3 -c {shlex.quote(FLIP)}"
+# Hands the relay argv[1] records of argv[2] bytes.
+POST = """
+import json, sys, urllib.request as http
+body = json.dumps({"key": "drill", "value": {"fill": "x" * int(sys.argv[2])}}).encode()
+url, headers = "http://127.0.0.1:8470/topics/trades/records", {"Content-Type": "application/json"}
+for _ in range(int(sys.argv[1])):
+    http.urlopen(http.Request(url, body, headers), timeout=30).close()
+"""
 
 
 def row(cause: str) -> Alarm:
@@ -125,11 +141,11 @@ class Drill:
         wait_until(look, DELAY, "the ends to be told", every=5)
 
 
-def probe_with(*lines: str) -> str:
-    """The script that restarts a machine's probe with these lines more in its unit."""
-    folder = "/run/systemd/system/standfast-probe.service.d"
+def probe_with(*lines: str, unit: str = "standfast-probe") -> str:
+    """The script that restarts a machine's probe, or another unit, with these lines more."""
+    folder = f"/run/systemd/system/{unit}.service.d"
     write = f"printf '%s\\n' '[Service]' {shlex.join(lines)} > {folder}/{DROPIN}"
-    again = "systemctl daemon-reload; systemctl restart --no-block standfast-probe"
+    again = f"systemctl daemon-reload; systemctl restart --no-block {unit}"
     return f"mkdir -p {folder}; {write}; {again}"
 
 
@@ -279,15 +295,16 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     drill.brings(*causes, "under-replicated", "not-scraped")
     it.cut("kafka3")
     it.flows()
-    drill.brings("feed-waits")
+    drill.brings("feed-waits", "feed-spool")
     feed = (
         f"{STANDFAST} feed --bootstrap {cluster.bootstrap} --topic alarms-one --generate 0 --rate 1"
     )
     run = f"systemd-run --collect -u drill-feed {feed} --drain 0 --metrics {METRICS}/feed.prom"
-    drill.do("witness2", run, "systemctl stop drill-feed")
+    spool = "/var/tmp/drill-spool"
+    drill.do("witness2", f"{run} --spool {spool}", f"systemctl stop drill-feed; rm -r {spool}")
     monitor.shows(cluster, "down")  # alarms-one cannot be written
     _no_controller(drill)
-    drill.heard(*causes, "under-replicated", "not-scraped", "feed-waits")
+    drill.heard(*causes, "under-replicated", "not-scraped", "feed-waits", "feed-spool")
     drill.brings("last-stand", "offline", "min-isr-lowered")
     it.cut("kafka2")
     drill.heard("last-stand", "offline")
@@ -312,6 +329,50 @@ def _no_controller(drill: Drill) -> None:
         drill.heard("controllers")
     finally:
         as_broker('delete("/controller")')
+
+
+def test_a_relay_sets_a_record_aside_and_its_certificate_expires(drill: Drill) -> None:
+    causes = ("spool-loss-trades", "relay-certificate")
+    drill.brings(*causes)
+    drill.alter("trades", "max.message.bytes", "300000")
+    drill.do("app1", f"python3 -c {shlex.quote(POST)} 1 600000")
+    drill.heard("spool-loss-trades")
+    drill.do("app1", f"{STANDFAST} spool {SPOOLS}/trades --dismiss")
+    # What counts is the first expiry, of its own certificate or of one that it trusts.
+    trusted, restart = f"{IDENTITIES}/relay/ca.crt", "systemctl restart standfast-relay"
+    make = "openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=short -days 2"
+    short = f"cat {trusted} > /run/ca.crt; {make} >> {trusted}; {restart}"
+    drill.do("app1", short, f"cat /run/ca.crt > {trusted}; {restart}")
+    drill.heard("relay-certificate")
+    drill.undo.close()
+    drill.ended(*causes)
+
+
+def test_a_producer_raises_its_alarms_while_the_whole_cluster_is_off(drill: Drill) -> None:
+    cluster, it, relay = drill.cluster, drill.it, "standfast-relay"
+    unit = it.run("app1", f"cat /etc/systemd/system/{relay}.service").replace("\\\n", "")
+    (start,) = re.findall("^ExecStart=.*", unit, re.M)
+    small = probe_with("ExecStart=", f"{start} --spool-bytes=16000000", unit=relay)
+    drill.do("app1", f"{small}; systemctl restart {relay}", probe_with(unit=relay))
+    causes = ("spool-age-trades", "spool-full-trades", "relay-down")
+    drill.brings(*causes)
+    drill.undo.callback(it.boot, cluster.nodes)
+    it.cut(*cluster.nodes)
+    drill.do("app1", f"python3 -c {shlex.quote(POST)} 130 100000")
+    drill.heard("spool-age-trades", "spool-full-trades")
+    drill.do("app1", f"systemctl kill -s STOP {relay}")
+    drill.heard("relay-down")
+    it.boot(cluster.nodes)
+    drill.ended(*causes)
+
+
+def test_the_monitor_tells_of_a_producer_that_is_off(drill: Drill) -> None:
+    drill.brings("producer-unreachable")
+    drill.undo.callback(drill.it.boot, ["app1"])
+    drill.it.cut("app1")
+    drill.heard("producer-unreachable")
+    drill.undo.close()
+    drill.ended("producer-unreachable")
 
 
 def test_a_clock_that_nobody_vouches_for(drill: Drill) -> None:
@@ -354,7 +415,7 @@ def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
     drill.heard("no-quorum")
     drill.undo.close()
     drill.brings("unreachable")
-    for host in drill.cluster.nodes:
+    for host in drill.cluster.nodes:  # the producer still answers
         drill.do(host, "systemctl stop standfast-metrics", "systemctl start standfast-metrics")
     drill.heard("unreachable")
     monitor.shows(drill.cluster, "unreachable")

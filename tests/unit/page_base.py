@@ -47,7 +47,8 @@ def producer(at: float, **spool: float) -> list[Sample]:
     """What app1 publishes: a relay that runs, and an empty spool but for these figures."""
     names = "waiting_records oldest_seconds used_bytes set_aside_records damaged_records"
     values = dict.fromkeys(names.split(), 0.0) | {"limit_bytes": 100} | spool
-    found = [sample(f"spool_{n}", v, host="app1", topic="trades") for n, v in values.items()]
+    labels = {"host": "app1", "topic": "trades", "owner": "relay"}
+    found = [sample(f"spool_{n}", v, **labels) for n, v in values.items()]
     alive = {"relay_timestamp_seconds": at, "relay_up": 1}
     return [*found, *(sample(name, value, host="app1") for name, value in alive.items())]
 

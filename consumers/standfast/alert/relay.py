@@ -29,10 +29,11 @@ RECOVERED = {
 
 
 def spools(samples: Sequence[Sample]) -> dict[str, dict[str, float]]:
-    """Return each spool's figures by topic, named without "standfast_spool_"."""
+    """Return the figures of a relay's spools by topic, named without "standfast_spool_"."""
     found: dict[str, dict[str, float]] = {}
     for one in samples:
-        if (name := one.name.removeprefix(f"{PREFIX}spool_")) != one.name:
+        name = one.name.removeprefix(f"{PREFIX}spool_")
+        if name != one.name and one.labels["owner"] == "relay":
             found.setdefault(one.labels["topic"], {})[name] = one.value
     return found
 

@@ -51,6 +51,7 @@ def _publish(feed: Feed, path: Path, over: threading.Event) -> None:
             "feed_waiting_seconds": time.monotonic() - since,
         }
         found = [sample(n, v, feed=feed.id, topic=feed.topic) for n, v in values.items()]
+        found += _of_spool(state, "application") if (state := feed.spool_state()) else []
         write(path, text(found))
         over.wait(EVERY)
 
@@ -64,10 +65,10 @@ def write_relay(
     found = [sample("relay_timestamp_seconds", time.time()), sample("relay_uptime_seconds", uptime)]
     if expires is not None:
         found.append(sample("certificate_expiry_timestamp_seconds", expires, identity="relay"))
-    write(path, text([*found, *(one for state in states for one in _of_spool(state))]))
+    write(path, text([*found, *(one for state in states for one in _of_spool(state, "relay"))]))
 
 
-def _of_spool(state: SpoolState) -> list[Sample]:
+def _of_spool(state: SpoolState, owner: str) -> list[Sample]:
     age = 0.0 if state.oldest_at is None else max(0.0, time.time() - state.oldest_at / 1000)
     values = {
         "spool_spooled_total": len(state.spooled),
@@ -79,4 +80,5 @@ def _of_spool(state: SpoolState) -> list[Sample]:
         "spool_set_aside_records": len(state.set_aside - state.dismissed),
         "spool_damaged_records": len(state.damaged - state.dismissed),
     }
-    return [sample(n, v, feed=state.feed, topic=state.topic) for n, v in values.items()]
+    labels = {"feed": state.feed, "topic": state.topic, "owner": owner}
+    return [sample(name, value, **labels) for name, value in values.items()]

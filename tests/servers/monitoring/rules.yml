@@ -52,18 +52,19 @@ feed-waits:
 feed-spool:  # old, then full, then set aside, then damaged
   from: 2
   fires:
-    'standfast_spool_oldest_seconds{job="node"}': 0 60 120 180 0x5
-    'standfast_spool_used_bytes{job="node"}': 0x3 80 99 0x3
-    'standfast_spool_limit_bytes{job="node"}': 100x9
-    'standfast_spool_set_aside_records{job="node"}': 0x5 1 1 0 0
-    'standfast_spool_damaged_records{job="node"}': 0x7 1 1
+    standfast_spool_oldest_seconds: 0 60 120 180 0x5
+    standfast_spool_used_bytes: 0x3 80 99 0x3
+    standfast_spool_limit_bytes: 100x9
+    standfast_spool_set_aside_records: 0x5 1 1 0 0
+    standfast_spool_damaged_records: 0x7 1 1
   silent:
-    standfast_spool_oldest_seconds: 999x9
-    'standfast_spool_oldest_seconds{job="node"}': 60x9
-    'standfast_spool_used_bytes{job="node"}': 79x9
-    'standfast_spool_limit_bytes{job="node"}': 100x9
-    'standfast_spool_set_aside_records{job="node"}': 0x9
-    'standfast_spool_damaged_records{job="node"}': 0x9
+    'standfast_spool_oldest_seconds{feed="a",owner="relay"}': 999x9
+    'standfast_spool_limit_bytes{feed="a",owner="relay"}': 100x9
+    standfast_spool_oldest_seconds: 60x9
+    standfast_spool_used_bytes: 79x9
+    standfast_spool_limit_bytes: 100x9
+    standfast_spool_set_aside_records: 0x9
+    standfast_spool_damaged_records: 0x9
 above-promise:  # the lab promises 50 MB
   from: 3
   fires: {'kafka_received_bytes_total{topic="trades"}': 0 1000 2000 51000000x6}

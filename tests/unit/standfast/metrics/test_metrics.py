@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import socket
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -92,6 +93,20 @@ def test_a_feed_waits_while_nobody_answers(tmp_path: Path, monkeypatch: pytest.M
         wait_until(lambda: values(path)["feed_waiting_seconds"] > 0.1, LONG, "it to wait", 0.05)
     feed.close(0)
     assert not path.exists()
+
+
+def test_a_feed_with_a_spool_has_its_metrics(tmp_path: Path) -> None:
+    silent, path = socket.create_server(("127.0.0.1", 0)), tmp_path / "feed.prom"
+    feed = Feed([f"127.0.0.1:{silent.getsockname()[1]}"], "t", spool=tmp_path / "spool")
+    assert feed.wait_spooled(feed.send(None, b"{}"), timeout=LONG)
+    with figures.published(feed, path):
+        wait_until(path.exists, LONG, "the file", 0.02)
+        found = values(path)
+    feed.close(0)
+    silent.close()
+    assert (found["spool_waiting_records"], found["spool_acknowledged_total"]) == (1, 0)
+    assert 0 < found["spool_used_bytes"] < found["spool_limit_bytes"]
+    assert 0 < found["spool_oldest_seconds"] < LONG
 
 
 def test_what_a_dead_agent_said_is_taken_back(folder: Path) -> None:
