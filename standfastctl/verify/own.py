@@ -62,6 +62,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "hosts": cluster.hosts,
         "witnesses": cluster.witnesses,
         "databases": cluster.databases,
+        "producers": cluster.producers,
         "all": cluster.machines,
     }
     wanted = getattr(metafunc.module, "testinfra_hosts", ["hosts"])

@@ -28,6 +28,7 @@ TITLES = {
     "brokers": "Kafka's brokers",
     "topics": "Topics",
     "machine": "Machines",
+    "relay": "Relays",
     "metrics": "Metrics",
     "own": "Your own",
     "canary": "A record through each broker",

@@ -14,8 +14,8 @@ from standfastctl.verify import machines
 from standfastctl.verify.looks import Looks
 
 GROUPS = (
-    "services", "files", "security", "ensemble", "brokers", "topics", "machine", "metrics", "own",
-    "canary",
+    "services", "files", "security", "ensemble", "brokers", "topics", "machine", "relay",
+    "metrics", "own", "canary",
 )  # fmt: skip
 # What names a machine in a check.
 PLACES = (
@@ -30,6 +30,8 @@ PLACES = (
     "database",
     "monitor",
     "managed",
+    "scraped",
+    "producer",
 )
 
 
@@ -46,6 +48,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "secured": list(cluster.there(cluster.managed) if cluster.security else ()),
         "closed": list(cluster.present if cluster.security else ()),
         "managed": list(cluster.there(cluster.managed)),
+        "scraped": list(cluster.there(cluster.scraped)),
+        "producer": list(cluster.there(cluster.producers)),
         "monitor": list(cluster.there(cluster.monitors)),
         "walled": list(cluster.there(cluster.walled) if cluster.firewall else ()),
         "voter": list(cluster.there(cluster.voters)),

@@ -22,12 +22,12 @@ from standfastctl.verify.outcome import hold, unasked
 # On the machine itself: the controller may reach it over SSH alone.
 GET = f"""
 import http.client as http, ssl, sys
-address, path, *tls = sys.argv[1:]
+address, path, *tls = sys.argv[1:]  # tls: the identity to ask with
 if tls:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.load_verify_locations("{IDENTITIES}/metrics/clients.crt")
-    context.load_cert_chain("{IDENTITIES}/root/identity.pem")
+    context.load_cert_chain("{IDENTITIES}/" + tls[0] + "/identity.pem")
 door = http.HTTPSConnection(address, context=context) if tls else http.HTTPConnection(address)
 door.request("GET", path)
 sys.stdout.buffer.write(door.getresponse().read())
@@ -53,13 +53,13 @@ def soon(name: str, judge: Callable[[str], list[Finding]], *asked: str) -> None:
     hold(found)
 
 
-def test_every_service_has_its_metrics(looks: Looks, node: str) -> None:
+def test_every_service_has_its_metrics(looks: Looks, scraped: str) -> None:
     """metrics of every service"""
-    cluster, units = connect.cluster(), looks.machine(node).units
+    cluster, units = connect.cluster(), looks.machine(scraped).units
     running = {unit for unit, shown in units.items() if shown.get("ActiveState") == "active"}
-    at = (f"{cluster.nodes[node].address}:{cluster.ports.metrics}", "/metrics")
-    tls = ["tls"] if cluster.tls else []
-    soon(node, lambda text: health.served(cluster, node, running, text), *at, *tls)
+    at = (f"{cluster.scraped[scraped].address}:{cluster.ports.metrics}", "/metrics")
+    tls = ["relay" if scraped in cluster.producers else "root"] if cluster.tls else []
+    soon(scraped, lambda text: health.served(cluster, scraped, running, text), *at, *tls)
 
 
 def test_a_monitor_listens_where_it_should(looks: Looks, monitor: str) -> None:

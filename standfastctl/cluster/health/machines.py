@@ -14,7 +14,7 @@ from standfastctl.cluster.files.difference import properties
 from standfastctl.cluster.files.entrances import LOOPBACK, listens
 from standfastctl.cluster.files.layout import FIREWALL, KAFKA, SYSCTL
 from standfastctl.cluster.health.finding import DEPLOY, Finding
-from standfastctl.cluster.model import UNITS, Cluster, Host, Monitor, Node
+from standfastctl.cluster.model import RELAY_UNIT, UNITS, Cluster, Host, Monitor, Node, Producer
 from standfastctl.cluster.observed.seen import ClockSeen, DiskSeen, MachineSeen
 from standfastctl.cluster.releases import RELEASES
 from standfastctl.cluster.settings import disk
@@ -209,6 +209,14 @@ def monitor_ports(cluster: Cluster, monitor: Monitor, seen: MachineSeen) -> list
     """Find a monitor's services that do not listen where they should, or listen elsewhere."""
     at = dict.fromkeys(monitor.ports, listens(cluster, monitor)) | {"alertmanager": LOOPBACK}
     places = {(at[name], port): f"standfast-{name}.service" for name, port in monitor.ports.items()}
+    return _listening(places, seen)
+
+
+def producer_ports(cluster: Cluster, producer: Producer, seen: MachineSeen) -> list[Finding]:
+    """Find a relay or an exporter that does not listen where it should, or listens elsewhere."""
+    places = {(producer.address, cluster.ports.metrics): UNITS["metrics"]}
+    if producer.port:
+        places[producer.listen.rpartition(":")[0].strip("[]"), producer.port] = RELAY_UNIT
     return _listening(places, seen)
 
 

@@ -12,6 +12,7 @@ SIGNS = {
     "probe": "standfast_probe_timestamp_seconds",
     "alert": "standfast_alarms_untold",
     "guardian": "standfast_guardian_informed",
+    "relay": "standfast_spool_waiting_records",
 }
 
 
@@ -36,4 +37,8 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
 def scraped(cluster: Cluster, up: Collection[str]) -> list[Finding]:
     """Return a finding for each machine that is not in `up`, the machines a monitor scrapes."""
     look = f"journalctl -u {UNITS['metrics']} there; Prometheus' own page /classic/targets"
-    return [Finding(name, "scraped", "not", look) for name in cluster.present if name not in up]
+    return [
+        Finding(name, "scraped", "not", look)
+        for name in cluster.there(cluster.scraped)
+        if name not in up
+    ]

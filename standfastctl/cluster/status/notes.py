@@ -50,7 +50,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *changes(
             seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
         ),
-        *alarms(cluster, seen),
+        *alarms(cluster.nodes, seen),
     ]
 
 
@@ -181,12 +181,12 @@ def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
     return found
 
 
-def alarms(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+def alarms(names: Iterable[str], seen: Snapshot) -> list[Cause]:
     """Note the alarms of the last hour, one per cause, the newest first. If an alarm is over on
     some machines only, the note names the machines on which it still holds.
     """
     causes: dict[str, list[tuple[AlarmSeen, str]]] = {}
-    for name in cluster.nodes:
+    for name in names:
         machine = seen.machines.get(name)
         for alarm in machine.alarms if machine else ():
             if seen.at - alarm.at < TOLD:

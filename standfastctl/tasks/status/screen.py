@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 
 from rich.console import Group, RenderableType
@@ -12,11 +12,13 @@ from rich.table import Table
 from rich.text import Text
 
 from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health import relay
 from standfastctl.cluster.model import AIDES, WITNESSED, Cluster
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.settings.values import demand
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.status.overview import WRITTEN, HostView, Lag, Overview, Process
+from standfastctl.cluster.status.producers import ProducerView
 from standfastctl.cluster.status.verdict import Verdict
 from standfastctl.cluster.words import listed
 
@@ -38,12 +40,14 @@ class Status:
     steps: Mapping[tuple[str, str], Due]
     missing: Mapping[tuple[str, str], FileSet]
     unrendered: str
+    producers: Mapping[str, ProducerView] = field(default_factory=dict)
 
 
 def screen(status: Status, width: int) -> RenderableType:
     """Return the whole screen, in lines of at most `width` columns."""
     parts: list[RenderableType] = [_verdict(status), Text()]
     parts += _hosts(status, width)
+    parts += [_producers(status.producers)] if status.producers else []
     parts += [_groups(status.overview), _footer(status)]
     return Group(*parts)
 
@@ -197,6 +201,25 @@ def span(seconds: float) -> str:
 
 
 # --- below the hosts ---
+
+
+def _producers(views: Mapping[str, ProducerView]) -> RenderableType:
+    table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style=QUIET)
+    table.add_column("producer", overflow="fold")
+    for title in ("relay", "waiting", "oldest", "fill"):
+        table.add_column(title, justify="right", no_wrap=True)
+    for name, view in views.items():
+        up = UNKNOWN if view.up is None else Text("up") if view.up else Text("down", BAD)
+        for topic, of in view.spools.items():
+            cells = [UNKNOWN] * 3
+            if of is not None:
+                cells = [
+                    Text(f"{of.waiting:,}"),
+                    Text(span(of.seconds), BAD if of.seconds > relay.OLD else ""),
+                    Text(f"{of.fill:.0%}", BAD if of.fill >= relay.FULL else ""),
+                ]
+            table.add_row(f"{name} {topic}", up, *cells)
+    return table
 
 
 def _groups(found: Overview) -> RenderableType:

@@ -14,13 +14,16 @@ With --json one object (with --watch one a line, every time):
                         processes: {service: {unit, state, uptime, restarts, stale,
                                               said}}}}
     groups      {name: {records, seconds, partitions, complaint, dead_letters}}
+    producers   {name: {address, unasked, up, relay: as a process,
+                        spools: {topic: {feed, acknowledged, waiting, seconds, bytes, max_bytes,
+                                         fill, set_aside, damaged}}}}
     last_roll   {roll, at, by, event, sentence, over}
     due         [{host, service, kind, why}]: what a roll has to do; null where nobody knows
     not_staged  [{host, service}]: what a deploy has to stage; null as above
     unrendered  why nobody knows, ""
 
-cluster/status/overview.py says what each key means; null is what could not be seen. Sizes are
-bytes, times seconds.
+cluster/status/overview.py and producers.py say what each key means; null is what could not be seen.
+Sizes are bytes, times seconds.
 """
 
 from __future__ import annotations
@@ -43,9 +46,11 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll.due import due, not_staged
 from standfastctl.cluster.status.overview import overview
+from standfastctl.cluster.status.producers import Producers, views, with_machines, with_producers
 from standfastctl.cluster.status.verdict import verdict
 from standfastctl.errors import ending
 from standfastctl.queries import ask
+from standfastctl.queries.producers import begin
 from standfastctl.tasks.status.screen import Status, screen
 
 EVERY = 2.0  # seconds from one look to the next
@@ -85,36 +90,50 @@ def rendered(cluster: Cluster) -> tuple[Sets, str]:
     each host's units, and the error's sentence.
     """
     try:
-        return tasks.render(cluster, build=False), ""  # in an outage no download may delay it
+        # In an outage no download may delay it.
+        return tasks.render(cluster, build=False, producers=True), ""
     except (BuildError, OSError) as error:
         bare = {
             name: [
                 FileSet(service, unit, "root", {unit: ""})
                 for service, unit in cluster.units(name).items()
             ]
-            for name in cluster.nodes
+            for name in cluster.scraped
         }
         return bare, str(error)
 
 
 def look(cluster: Cluster, sets: Sets, unrendered: str, wait: float = LONGEST) -> Status:
     """Take a snapshot of the cluster, in `wait` seconds at most, and judge it."""
-    seen = snapshot(ask.everything(cluster, sets, seconds=wait))
-    return judged(cluster, sets, unrendered, seen)
+    producers = begin(cluster, sets, wait)
+    nodes = {name: of for name, of in sets.items() if name not in cluster.producers}
+    seen = snapshot(ask.everything(cluster, nodes, seconds=wait))
+    return judged(cluster, sets, unrendered, seen, producers())
 
 
-def judged(cluster: Cluster, sets: Sets, unrendered: str, seen: Snapshot) -> Status:
-    """Judge a snapshot."""
+def judged(
+    cluster: Cluster,
+    sets: Sets,
+    unrendered: str,
+    seen: Snapshot,
+    producers: Producers | None = None,
+) -> Status:
+    """Judge a snapshot of the cluster, and then the `producers` that were asked."""
+    producers = producers or {}
     steps = {} if unrendered else due(cluster, sets, seen)
     missing = {} if unrendered else not_staged(sets, seen)
+    theirs = {name: of for name, of in sets.items() if name in producers and not unrendered}
+    unstaged = not_staged(theirs, with_machines(seen, producers))
+    found = verdict(cluster, seen, steps, missing)
     return Status(
         cluster,
         seen.at,
-        verdict(cluster, seen, steps, missing),
+        with_producers(found, cluster, seen, producers, unstaged),
         overview(cluster, seen, steps),
         steps,
-        missing,
+        missing | unstaged,
         unrendered,
+        views(cluster, producers),
     )
 
 
@@ -134,6 +153,7 @@ def as_object(status: Status) -> dict[str, Any]:
         "next": status.verdict.next,
         "causes": [asdict(cause) for cause in status.verdict.causes],
         **asdict(status.overview),
+        "producers": {name: asdict(view) for name, view in status.producers.items()},
         "due": None if status.unrendered else steps,
         "not_staged": None if status.unrendered else missing,
         "unrendered": status.unrendered,

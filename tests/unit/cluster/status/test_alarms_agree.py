@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import pytest
 
+from standfast.alert import relay as relay_alarms
 from standfast.probe import asker, cluster_alarms
 from standfast.probe.cluster_alarms import STATES, Seen
 from standfast.servers.questions import Partition
 from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.health import relay
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.settings.disk import LEAST_FREE
 from standfastctl.cluster.status import stored
@@ -54,3 +56,4 @@ def test_what_is_an_alarm_is_never_full_health(name: str) -> None:
 def test_they_draw_the_same_lines() -> None:
     assert asker.LEAST_FREE == LEAST_FREE
     assert cluster_alarms.LATE == stored.LATE
+    assert (relay_alarms.OLD, relay_alarms.FULL) == (relay.OLD, relay.FULL)

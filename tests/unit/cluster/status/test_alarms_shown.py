@@ -33,7 +33,7 @@ def with_alarms(**of: list[tuple[str, float, str]]) -> dict[str, Any]:
 
 
 def noted(**of: list[tuple[str, float, str]]) -> list[Cause]:
-    return alarms(LAB, snapshot(with_alarms(**of)))
+    return alarms(LAB.nodes, snapshot(with_alarms(**of)))
 
 
 def test_an_alarm_is_said_with_what_to_do_and_costs_no_redundancy() -> None:
@@ -68,11 +68,11 @@ def test_the_newest_alarm_comes_first_and_what_is_over_an_hour_old_is_left_out()
 def test_a_state_that_is_over_is_not_shown_as_standing() -> None:
     answers = with_alarms(kafka1=[("a", 60, "gone")], kafka2=[("a", 90, "there")])
     answers["machines"]["kafka1"]["alarms"][0]["over"] = True
-    assert [c.what for c in alarms(LAB, snapshot(answers))] == [
+    assert [c.what for c in alarms(LAB.nodes, snapshot(answers))] == [
         "alarm a on kafka2, 90 s ago: there"
     ]
     answers["machines"]["kafka2"]["alarms"][0]["over"] = True
-    assert [c.what for c in alarms(LAB, snapshot(answers))] == [
+    assert [c.what for c in alarms(LAB.nodes, snapshot(answers))] == [
         "alarm a on kafka1 and kafka2 is over, 60 s ago: gone"
     ]
 

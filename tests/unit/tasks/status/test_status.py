@@ -23,7 +23,7 @@ LAB = verify_base.lab()
 SETS = {name: verify_base.sets(name) for name in LAB.voters}
 KEYS = {
     "at", "causes", "cluster", "due", "groups", "headline", "hosts", "last_roll", "next",
-    "not_staged", "state", "unknown", "unrendered",
+    "not_staged", "producers", "state", "unknown", "unrendered",
 }  # fmt: skip
 HOST = {
     "address", "broker", "controller", "disk", "hosted", "in_sync", "leads", "processes",
