@@ -264,11 +264,15 @@ def roll(_: Context, only: str = "", yes: bool = False, wait: int = 180, without
 
 @command(
     Group.EVERY_DAY,
-    {**RECORDS, "ledger": "a feed's ledger: every record that it acknowledged must be in the log"},
+    {
+        **RECORDS,
+        "ledger": "a feed's ledger: every record that it acknowledged must be in the log",
+        "spool": "the output of `standfast spool DIR --json`: account for this spool too",
+    },
     {
         0: "every record is in the sinks",
         1: "records are missing, or not everything could be read",
-        3: "only dead letters are missing",
+        3: "only dead letters or set-aside records are missing",
     },
 )
 def audit(
@@ -280,14 +284,16 @@ def audit(
     ledger: str = "",
     json: bool = False,
     without: str = "",
+    spool: str = "",
 ) -> int:
     """Check that every record in Kafka is in the sinks.
 
-    It changes nothing but its own metrics. `standfastctl refill` copies what is missing.
+    It also accounts for every record of the producers' spools. It changes nothing but its own
+    metrics. `standfastctl refill` copies what is missing.
     """
     from standfastctl.tasks.audit import audit
 
-    return audit.main(collector, topic, since, until, ledger, json)
+    return audit.main(collector, topic, since, until, ledger, json, spool)
 
 
 @command(

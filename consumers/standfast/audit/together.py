@@ -29,7 +29,7 @@ class Opened:
 class Partition:
     """What the hosts' audits say of one partition. All Ranges are offsets.
 
-    `first`: where the log begins.
+    `first`: where the log begins. `committed`: the group's position.
     `missing`: in the log, below the group's position, and in no sink and no dead letter.
     `waiting`: the same, at or above the group's position.
     `changed`: a sink holds another content. `stray`: a sink holds what the log does not.
@@ -55,6 +55,7 @@ class Partition:
     cut: Ranges = field(default_factory=Ranges)
     reasons: Mapping[str, Ranges] = field(default_factory=dict)
     open: Opened | None = None
+    committed: int = 0
 
     @property
     def good(self) -> bool:
@@ -135,6 +136,7 @@ def _partition(topic: str, number: int, rows: list[Mapping[str, Any]]) -> Partit
         cut=cut & log - stored,
         reasons=reasons,
         open=_open(rows),
+        committed=committed,
     )
 
 

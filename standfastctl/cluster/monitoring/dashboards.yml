@@ -87,6 +87,12 @@ producers:
   Relays down: [wrong, "", 'count(up{@, role="producer"}) - (sum(standfast_relay_up{@}) or vector(0))']
   Records waiting: [none, "", "sum(standfast_spool_waiting_records{@})"]
   Set aside: [wrong, "", "sum(standfast_spool_set_aside_records{@})"]
+  Missing in the last audit:
+    - wrong
+    - ""
+    - >-
+      max(standfast_audit_records{@, finding="missing since the spool"}
+      and on (host, collector) topk by (collector) (1, standfast_audit_timestamp_seconds{@}))
   Damaged: [wrong, "", "sum(standfast_spool_damaged_records{@})"]
   Records into the spool: [cps, "{{host}} {{topic}}", "rate(standfast_spool_spooled_total{@}[@])"]
   Records acknowledged: [cps, "{{host}} {{topic}}", "rate(standfast_spool_acknowledged_total{@}[@])"]

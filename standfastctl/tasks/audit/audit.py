@@ -10,9 +10,13 @@ The audit asks every host that keeps a part of a sink (SQLite), or the first tha
                         "times": [[first, last]],         of the missing ranges, Unix ms, or null
                         "reasons": {kind: records},       of the dead letters
                         "open": null or {"offset", "since", "behind"}}]}},
-     "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]}}
+     "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]},
+     "spools": [{"source": producer or file, "feed", "topic", "collector",
+                 "spooled", "stored", "dead", "waiting", "set_aside", "damaged", "dismissed",
+                 "in_log", "missing", "unchecked": [[first, last]]}],
+     "spools_unread": [why]}
 
-standfast.audit.together explains each key.
+standfast.audit.together and standfast.audit.account explain each key.
 """
 
 from __future__ import annotations
@@ -22,13 +26,14 @@ import re
 import shlex
 import time
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, TypeVar
 
 from standfast import clients
 from standfast.audit.together import Audit, together
+from standfast.audit.union import Total, union
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
@@ -36,6 +41,7 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
 from standfastctl.cluster.model import Cluster, Promise
 from standfastctl.cluster.roll.commands import tool
+from standfastctl.tasks.audit import spools
 from standfastctl.tasks.audit.noted import note
 from standfastctl.tasks.audit.screen import Found, show, times
 
@@ -74,10 +80,12 @@ class Asked:
         return " ".join(f"{k} {shlex.quote(str(v))}" for k, v in given.items() if v is not None)
 
 
-def main(collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool) -> int:
+def main(
+    collector: str, topic: str, since: str, until: str, ledger: str, as_json: bool, spool: str = ""
+) -> int:
     """Audit, print it, and return the exit code; see Found."""
-    found = audit(connect.begin("audit of"), collector, topic, since, until, ledger)
-    note(found.cluster, found.audits, not (since or until), len(found.unlogged))
+    found = audit(connect.begin("audit of"), collector, topic, since, until, ledger, spool)
+    note(found.cluster, found.audits, not (since or until), len(found.unlogged), found.spools)
     if as_json:
         print(json.dumps(as_object(found), indent=1))
     else:
@@ -87,9 +95,13 @@ def main(collector: str, topic: str, since: str, until: str, ledger: str, as_jso
 
 def audit(
     cluster: Cluster, collector: str = "", topic: str = "", since: str = "", until: str = "",
-    ledger: str = "",
+    ledger: str = "", spool: str | None = None,
 ) -> Found:  # fmt: skip
-    """Ask every chosen collector, and combine the answers. Raises UserError for wrong usage."""
+    """Ask every chosen collector, and combine the answers. Raises UserError for wrong usage.
+
+    `spool` is the file of --spool, or "". With None no spool is read, not even the producers': a
+    refill or a replacement must not depend on them.
+    """
     names = chosen(cluster, collector, topic)
     book = None
     if ledger:
@@ -102,11 +114,46 @@ def audit(
         topic = book.topic
         names = chosen(cluster, collector, topic)
     asked = Asked.of(topic, since, until)
+    # The spools come first: what they call acknowledged is then in the log that is audited.
+    states, unread = ([], []) if spool is None else _spools(cluster, collector, asked, spool)
     audits = {name: ask(cluster, name, asked) for name in names}
+    followed = spools.follow(cluster, states, audits, lambda name: tally(cluster, name))
+    followed = replace(followed, unread=[*unread, *followed.unread])
     if book is None:
-        return Found(cluster, audits)
+        return Found(cluster, audits, spools=followed)
     unlogged = book.acknowledged - sequences(cluster, topic, book.feed)
-    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged)
+    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged, followed)
+
+
+def _spools(
+    cluster: Cluster, collector: str, asked: Asked, file: str
+) -> tuple[list[spools.Spool], list[str]]:
+    """Return the spools in the audit's scope, and why any could not be read. Raises UserError."""
+    if asked.since is not None or asked.until is not None:
+        if file:
+            raise UserError("--spool", "is compared with the whole sink: omit --since and --until")
+        return [], []
+
+    def wanted(topic: str) -> bool:
+        kept = not collector or topic in cluster.collectors[collector].topics
+        return kept and asked.topic in ("", topic)
+
+    own = spools.from_file(file) if file else []
+    for _, state in own:
+        if not (wanted(state.topic) and state.topic in cluster.topics):
+            what = f"has a spool for {state.topic}, which this audit does not cover"
+            raise UserError(f"--spool {file}", f"{what}: check --topic, --collector, --inventory")
+    relays, unread = spools.from_relays(cluster, wanted)
+    return [*relays, *own], unread
+
+
+def tally(cluster: Cluster, name: str) -> Total:
+    """Return what all parts of a collector's sink hold. Raises OSError if one cannot be read."""
+    line, seconds = command(cluster, name, "tally", ""), patience(cluster.promise, Asked())
+    told, unasked = tasks.split(printed(cluster, name, line, seconds))
+    if unasked:
+        raise OSError("; ".join(f"{host}: {why}" for host, why in unasked.items()))
+    return union(told.values())
 
 
 def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
@@ -243,4 +290,6 @@ def as_object(found: Found) -> dict[str, Any]:
             for name, audit in found.audits.items()
         },
         "ledger": ledger if found.ledger else None,
+        "spools": [one.as_json() for one in found.spools.followed],
+        "spools_unread": list(found.spools.unread),
     }

@@ -13,21 +13,34 @@ from standfastctl import tasks
 from standfastctl.cluster.files.layout import METRICS
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
+from standfastctl.tasks.audit.spools import Spools
 
 FINDINGS = ("log", "missing", "changed", "stray", "gone", "dead")
 
 
-def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int = 0) -> None:
+def note(
+    cluster: Cluster,
+    audits: Mapping[str, Audit],
+    whole: bool,
+    lost: int = 0,
+    spools: Spools | None = None,
+) -> None:
     """Write each collector's audit as metrics on every machine that answers. `whole` says that no
     time range was given. An audit of a time range, or of some of a collector's topics, is written
     only if it found a fault, since it says nothing of the rest. `lost` counts the records that are
     in a ledger and not in the log.
     """
-    commands = []
+    commands, spools = [], spools or Spools()
     for name, audit in audits.items():
         every = {p.topic for p in audit.partitions} >= set(cluster.collectors[name].topics)
-        if (whole and every) or lost or not audit.good:
-            path, content = f"{METRICS}/audit-{name}.prom", text(_samples(name, audit, lost))
+        unstored = spools.count("missing", name)
+        good = audit.good and not (lost or unstored or spools.unread)
+        if (whole and every) or not good:
+            counts = {"lost": lost, "missing since the spool": unstored}
+            path, content = (
+                f"{METRICS}/audit-{name}.prom",
+                text(_samples(name, audit, good, counts)),
+            )
             commands += [f"printf %s {shlex.quote(content)} > {path}.new", f"mv {path}.new {path}"]
     if commands:
         command = sh(f"mkdir -p {METRICS}", *commands)
@@ -36,10 +49,11 @@ def note(cluster: Cluster, audits: Mapping[str, Audit], whole: bool, lost: int =
             print("standfast: audit: no machine could note it for the metrics", file=sys.stderr)
 
 
-def _samples(name: str, audit: Audit, lost: int) -> Iterator[Sample]:
+def _samples(name: str, audit: Audit, good: bool, counts: Mapping[str, int]) -> Iterator[Sample]:
     yield sample("audit_timestamp_seconds", time.time(), collector=name)
-    yield sample("audit_good", audit.good and not lost, collector=name)
-    yield sample("audit_records", lost, collector=name, finding="lost")
+    yield sample("audit_good", good, collector=name)
+    for what, count in counts.items():
+        yield sample("audit_records", count, collector=name, finding=what)
     for what in FINDINGS:
         count = sum(len(getattr(partition, what)) for partition in audit.partitions)
         yield sample("audit_records", count, collector=name, finding=what)

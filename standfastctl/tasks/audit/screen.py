@@ -15,11 +15,18 @@ from standfast.audit.together import Audit, Opened, Partition
 from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
+from standfastctl.tasks.audit.spools import Spools
 
-BUT_FOR_LETTERS = 3  # the exit code if dead letters are the only fault
+BUT_FOR_LETTERS = 3  # the exit code if dead letters and set-aside records are the only faults
 NAMED = 12  # ranges that are named one by one
 LISTED = 100  # with more partitions than this, the empty and healthy ones share a row
 COLOURS = {0: "bold green", 3: "bold yellow"}
+# The places of a spool's records, with their titles.
+PLACES = {
+    "spooled": "spooled", "stored": "stored", "waiting": "in spool", "in_log": "in log",
+    "dead": "dead", "set_aside": "set aside", "damaged": "damaged", "missing": "missing",
+}  # fmt: skip
+DISMISS = "resend them, then dismiss them (docs/sinks.md#audit-from-spool-to-sink)"
 
 
 @dataclass(frozen=True)
@@ -31,6 +38,7 @@ class Found:
     ledger: str = ""
     acknowledged: int = 0
     unlogged: Ranges = field(default_factory=Ranges)
+    spools: Spools = field(default_factory=Spools)
 
     def count(self, what: str) -> int:
         """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
@@ -44,13 +52,15 @@ class Found:
 
     @property
     def code(self) -> int:
-        """The exit code: 0 whole, 3 whole but for dead letters; 1 not, or there was nothing to
-        judge, or not everything could be read.
+        """The exit code: 0 whole, 3 whole but for dead letters or set-aside records; 1 not, or
+        there was nothing to judge, or not everything could be read.
         """
         good = all(audit.good for audit in self.audits.values()) and not self.unlogged
         if not good or self.count("log") == self.count("waiting"):
             return 1
-        return BUT_FOR_LETTERS if self.count("dead") else 0
+        if self.spools.unread or self.spools.count("missing") or self.spools.count("damaged"):
+            return 1
+        return BUT_FOR_LETTERS if self.count("dead") or self.spools.count("set_aside") else 0
 
 
 def show(console: Console, found: Found) -> None:
@@ -68,12 +78,43 @@ def show(console: Console, found: Found) -> None:
                 console.print(Text(f"- {line}", "yellow"))
         for line in letters(audit):
             console.print(Text(f"- {line}", "yellow"))
+    _spools(console, found.spools)
     if found.ledger and not found.unasked:
         lost = len(found.unlogged)
         words = f"{found.ledger}: {found.acknowledged:,} acknowledged, {lost:,} not in the log"
         more = f": sequences {found.unlogged.text(NAMED)}" if lost else ""
         console.print(Text(words + more, "bold red" if lost else ""))
     console.print(Text(verdict(found), COLOURS.get(found.code, "bold red")))
+
+
+def _spools(console: Console, spools: Spools) -> None:
+    """Print a row for each spool and collector, and the numbers of the records at fault."""
+    table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
+    table.add_column("spool", overflow="fold")
+    for title in PLACES.values():
+        table.add_column(title, justify="right", no_wrap=True)
+    lines = []
+    for one in spools.followed:
+        of, spool = one.account, f"{one.source} {one.topic}"
+        row = f"{spool} to {one.collector or 'no collector'}"
+        unknown = ("stored", "in_log", "dead", "missing") if of.unchecked else ()
+        counts = ("?" if place in unknown else f"{len(getattr(of, place)):,}" for place in PLACES)
+        table.add_row(Text(row), *counts)
+        named = {
+            f"{row}: missing": of.missing,
+            f"{spool}: set aside": of.set_aside - of.dismissed,
+            f"{spool}: damaged": of.damaged - of.dismissed,
+            f"{spool}: dismissed": of.dismissed,
+        }
+        lines += [
+            f"{what}: sequences {these.text(NAMED)}" for what, these in named.items() if these
+        ]
+    if spools.followed:
+        console.print(table)
+    for line in dict.fromkeys(lines):
+        console.print(Text(f"- {line}", "yellow"))
+    for why in spools.unread:
+        console.print(Text(f"- not read: {why}", "bold red"))
 
 
 def _left_out(cluster: Cluster, name: str) -> list[str]:
@@ -166,6 +207,9 @@ def verdict(found: Found) -> str:
         return "not every host could be asked, so what is missing is not known"
     if found.code == 0:
         return f"whole: {held}{later}"
+    if found.code == 3 and not dead:
+        aside = many(found.spools.count("set_aside"), "set-aside record")
+        return f"whole but for {aside}: {held}{later}; next: {DISMISS}"
     if found.code == 3:
         remedy = "mend their cause, then standfastctl refill --dead-letters"
         return f"whole but for {many(dead, 'dead letter')}: {held}{later}; next: {remedy}"
@@ -183,6 +227,13 @@ def verdict(found: Found) -> str:
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
         return f"{many(wrong, 'record')} of the sinks not as in the log{later}"
+    if missing := found.spools.count("missing"):
+        remedy = "keep every disk, and resend them from their source"
+        return f"{many(missing, 'spooled record')} missing from a sink{later}; next: {remedy}"
+    if damaged := found.spools.count("damaged"):
+        return f"{many(damaged, 'record')} damaged in a spool{later}; next: {DISMISS}"
+    if found.spools.unread:
+        return "not every spool could be followed: see above; next: standfastctl status"
     parts = [part for audit in found.audits.values() for part in audit.partitions]
     if any(part.complaint for part in parts):
         return "not everything could be read: see above"

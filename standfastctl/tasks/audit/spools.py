@@ -1,0 +1,162 @@
+"""The part of `audit` that follows each record from a spool to the sinks."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from standfast.audit.account import Account, account
+from standfast.audit.together import Audit
+from standfast.audit.union import FeedTotal, Total
+from standfast.errors import Failure, UserError
+from standfast.ranges import Gather, Ranges
+from standfast.records import record_of
+from standfast.servers.topic_log import EARLIEST, LATEST, Stretch, watermarks
+from standfast.spool.state import SpoolState
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.producer import producer
+from standfastctl.queries import producers
+
+Spool = tuple[str, SpoolState]  # its producer's name, or the file that it came from
+
+
+@dataclass(frozen=True)
+class Followed:
+    """A spool's account with one collector; that is "" if no collector keeps its topic."""
+
+    source: str
+    feed: str
+    topic: str
+    collector: str
+    account: Account
+
+    def as_json(self) -> dict[str, Any]:
+        """The names, and each place's numbers as pairs."""
+        names = {key: name for key, name in vars(self).items() if key != "account"}
+        return names | {place: of.pairs() for place, of in vars(self.account).items()}
+
+
+@dataclass(frozen=True)
+class Spools:
+    """All accounts, and a sentence for each spool, sink or log that could not be read."""
+
+    followed: Sequence[Followed] = ()
+    unread: Sequence[str] = ()
+
+    def count(self, what: str, collector: str | None = None) -> int:
+        """How many records are in one place and not dismissed; each counts once for all sinks."""
+        found: defaultdict[tuple[str, str], Ranges] = defaultdict(Ranges)
+        for one in self.followed:
+            if collector in (None, one.collector):
+                found[one.feed, one.topic] |= getattr(one.account, what) - one.account.dismissed
+        return sum(map(len, found.values()))
+
+
+def from_file(path: str) -> list[Spool]:
+    """Read one or more outputs of `standfast spool DIR --json`. Raises UserError."""
+    found, decoder = [], json.JSONDecoder()
+    remedy = "save the output of `standfast spool DIR --json` in it"
+    try:
+        rest = Path(path).read_text("utf-8-sig").strip()
+        while rest:
+            state, end = decoder.raw_decode(rest)
+            found.append((Path(path).name, SpoolState.from_json(state)))
+            rest = rest[end:].lstrip()
+    except OSError as error:
+        raise UserError(f"--spool {path}", f"cannot be read: {error.strerror}; {remedy}") from None
+    except ValueError as error:
+        raise UserError(f"--spool {path}", f"is not a spool's state ({error}); {remedy}") from None
+    if not found:
+        raise UserError(f"--spool {path}", f"is empty; {remedy}")
+    return found
+
+
+def from_relays(cluster: Cluster, wanted: Callable[[str], bool]) -> tuple[list[Spool], list[str]]:
+    """Return the producers' spools of the `wanted` topics, and why any could not be read."""
+    names = [n for n, of in cluster.there(cluster.producers).items() if any(map(wanted, of.topics))]
+    answers: Mapping[str, Any] = connect.each(names, lambda name: producers.relay(cluster, name))
+    found, unread = [], []
+    for name, answer in answers.items():
+        seen = producer(answer)
+        unread += [f"{name}: {seen.unasked}"] if seen.unasked else []
+        unread += [f"{name}: {why}" for topic, why in seen.unread.items() if wanted(topic)]
+        for topic in filter(wanted, seen.spools):
+            try:
+                found.append((name, SpoolState.from_json(answer["spools"][topic])))
+            except ValueError as error:
+                unread.append(f"{name}: the spool for {topic}: {error}")
+    return found, unread
+
+
+def follow(
+    cluster: Cluster,
+    spools: Sequence[Spool],
+    audits: Mapping[str, Audit],
+    tally: Callable[[str], Total],
+) -> Spools:
+    """Account for `spools`, which were read before the `audits` began. `tally` returns what a
+    collector's sink holds, or raises OSError.
+    """
+    kept = {topic for name in audits for topic in cluster.collectors[name].topics}
+    followed = list(_unchecked([one for one in spools if one[1].topic not in kept], ""))
+    unread = []
+    for name, audit in audits.items():
+        mine = [one for one in spools if one[1].topic in cluster.collectors[name].topics]
+        if audit.unasked or not any(state.spooled for _, state in mine):
+            followed += _unchecked(mine, name)
+            continue
+        try:
+            followed += list(_checked(cluster, mine, name, audit, tally(name)))
+        except (OSError, Failure) as error:
+            followed += _unchecked(mine, name)
+            unread.append(f"{name}: {error}")
+    return Spools(followed, unread)
+
+
+def _unchecked(spools: Sequence[Spool], collector: str) -> Iterator[Followed]:
+    for source, state in spools:
+        yield Followed(source, state.feed, state.topic, collector, account(state, None, Ranges()))
+
+
+def _checked(
+    cluster: Cluster, spools: Sequence[Spool], collector: str, audit: Audit, total: Total
+) -> Iterator[Followed]:
+    logs: dict[str, Mapping[str, Ranges]] = {}
+    for source, state in spools:
+        sink = total.feeds.get((state.feed, state.topic), FeedTotal())
+        found = account(state, sink, Ranges())
+        if found.missing:
+            if state.topic not in logs:
+                logs[state.topic] = uncollected(cluster, state.topic, audit)
+            found = account(state, sink, logs[state.topic].get(state.feed, Ranges()))
+        yield Followed(source, state.feed, state.topic, collector, found)
+
+
+def uncollected(cluster: Cluster, topic: str, audit: Audit) -> dict[str, Ranges]:
+    """Return the numbers in the log from the audited collector's position on, by feed. Raises
+    OSError or Failure if they cannot all be read.
+    """
+    from confluent_kafka import KafkaException
+
+    positions = {p.number: p.committed for p in audit.partitions if p.topic == topic}
+    found: defaultdict[str, Gather] = defaultdict(Gather)
+    # A feed uses no transactions, so its records count even behind another's open transaction.
+    more = {"enable_partition_eof": "true", "isolation_level": "read_uncommitted"}
+    try:
+        with closing(connect.consumer(cluster, "standfast-reading", **more)) as consumer:
+            low, high = (watermarks(consumer, topic, [*positions], s) for s in (EARLIEST, LATEST))
+            for number, position in positions.items():
+                log = Stretch(consumer, topic, number, max(position, low[number]), high[number])
+                for record in (record_of(message, "") for message in log):
+                    if record.feed is not None and record.sequence is not None:
+                        found[record.feed].add(record.sequence)
+                log.whole()
+    except KafkaException as error:
+        raise OSError(f"kafka: {topic} cannot be read: {error.args[0].str()}") from None
+    return {feed: numbers.ranges() for feed, numbers in found.items()}
