@@ -104,8 +104,9 @@ def _entry(entry: type) -> Schema:
         if default is ... or key == "kind":  # the loader chooses a sink's class by its kind
             required.append(key)
         elif isinstance(default, bool) or (default and isinstance(default, int | str)):
-            size = properties[key].get("title") == "size"
-            properties[key]["default"] = show_size(default).replace(" ", "") if size else default
+            if properties[key].get("title") == "size":
+                default = show_size(int(default)).replace(" ", "")
+            properties[key]["default"] = default
     return _object(entry.__name__, properties, required)
 
 
