@@ -67,7 +67,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   guardian    let the last broker alive take writes alone, and end that again
   deregister  take a dead broker's registration out of ZooKeeper
 
-exit codes: 0 done, 1 failed, 2 wrong usage or invalid input, 130 interrupted"""
+exit codes: 0 done, 1 failed, 2 wrong usage or invalid input, 3 records wait, 130 interrupted"""
 
 
 def main(argv: Sequence[str] | None = None) -> int:

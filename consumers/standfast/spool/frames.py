@@ -117,7 +117,9 @@ def scan(path: Path, salt: int, offset: int) -> Iterator[Frame | None]:
         frames, after = read(path, salt, offset)
         if after == offset:
             return
-        yield from frames or [None]
+        if not frames:
+            yield None
+        yield from frames
         offset = after
 
 

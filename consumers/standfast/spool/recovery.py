@@ -42,7 +42,7 @@ def survey(folder: Path) -> Survey | None:
 
     Raises UserError if there are segments and nothing says whose they are, and OSError.
     """
-    copies = [found for name in STATE_FILES if (found := checkpoint.load(folder / name))]
+    copies = [copy for name in STATE_FILES if (copy := checkpoint.load(folder / name))]
     sizes = frames.segment_sizes(folder)
     heads = (checkpoint.load(frames.segment_path(folder, first)) for first in reversed(sizes))
     saved = max(copies, key=lambda c: c.generation) if copies else next(filter(None, heads), None)
