@@ -155,19 +155,20 @@ def test_the_pages_curl_example_gets_the_pages_answer(relay, kafka):
     assert first.keys() == json.loads(example("json")).keys()
     assert (first["repeated"], again) == (False, {**first, "repeated": True})
     relay.drained()
-    assert [m.value() for m in kafka.log("trades") if m.key() == b"ACME"] == [b'{"price": 12.50}']
+    assert [(m.key(), m.value()) for m in kafka.log("trades")[first["first"] - 1 :]] == [
+        (b"ACME", b'{"price": 12.50}')
+    ]
 
 
-@pytest.mark.drill
 @pytest.mark.skipif(not shutil.which("javac"), reason="needs a JDK")
-def test_the_pages_java_example_runs(start, folder):
-    kafka = Kafka(trades=1)
-    relay = start(kafka.bootstrap)
+def test_the_pages_java_example_runs(relay, kafka, folder):
     (folder / "Send.java").write_text(example("java").replace("127.0.0.1:8470", relay.address))
-    receipt = json.loads(subprocess.check_output(["java", "Send.java"], cwd=folder, timeout=120))
-    assert (receipt["first"], receipt["last"]) == (1, 2)
+    command = ["java", "-XX:TieredStopAtLevel=1", "--source", "11", "Send.java"]
+    receipt = json.loads(subprocess.check_output(command, cwd=folder, timeout=120))
+    assert receipt["last"] == receipt["first"] + 1
     relay.drained()
-    assert [m.value() for m in kafka.log("trades")] == [b'{"price": 12.50}', b'{"price": 7.10}']
+    sent = [m.value() for m in kafka.log("trades")[-2:]]
+    assert sent == [b'{"price": 12.50}', b'{"price": 7.10}']
 
 
 def test_the_page_states_the_limits():
@@ -317,6 +318,8 @@ def test_a_full_spool_answers_507_and_a_failed_sync_503_and_ends_the_process(sta
     assert (statuses[0], statuses[-1], relay.headers["Retry-After"]) == (200, 507, "1")
     assert relay.state()["spooled"] == [[1, statuses.count(200)]]
     assert relay.post(large, "key-0")[1]["repeated"]
+    never_fits = b'{"value": "%s"}' % (b"x" * (SMALL // 2))
+    assert relay.post(never_fits, topic="other")[0] == 413
 
     (folder / "fail").touch()
     assert (relay.post(topic="other")[0], relay.headers["Retry-After"]) == (503, "1")
