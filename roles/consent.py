@@ -12,7 +12,6 @@ from pyinfra.api.exceptions import DeployError
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.plan import consent
-from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.connect import allow
 from standfastctl.connect.inventory import SECURING
 
@@ -27,11 +26,7 @@ def require(
     `standfast topics --check` printed, None if it could not ask Kafka.
     """
     topics = json.loads(differences) if differences else None
-    given(consent.needed(cluster, sets, machines, topics, SECURING in os.environ))
-
-
-def given(found: Sequence[Refusal]) -> None:
-    """Raise DeployError unless ALLOW names each of these changes."""
+    found = consent.needed(cluster, sets, machines, topics, SECURING in os.environ)
     if text := allow.missing(found):
         raise DeployError(f"refused, and no host was changed:{text}")
     for one in found:

@@ -6,49 +6,31 @@ idempotency keys; a roll's gates would hold a fix back just while the cluster is
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
-from pyinfra import host, logger
-from pyinfra.api import FactBase, deploy
+from pyinfra import host
+from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 from pyinfra.operations import server
 
 import roles
-from roles import consent, identity
+from roles import identity
 from roles.sets.facts import read
 from roles.sets.operations import activate, or_roll_back
 from standfastctl.cluster.files.layout import RUN
 from standfastctl.cluster.files.render import FileSet
-from standfastctl.cluster.plan import occupied, producers
+from standfastctl.cluster.plan import occupied
 from standfastctl.connect import cluster
 
 SECONDS = 60
 
 
-class UnlistedSpools(FactBase[producers.Unlisted]):
-    """What waits in the spools of topics that the inventory does not give this producer."""
-
-    default = dict
-
-    def command(self, of: str) -> str:
-        return producers.ask_unlisted(cluster().producers[of])
-
-    def process(self, output: Iterable[str]) -> producers.Unlisted:
-        return producers.unlisted("\n".join(output))
-
-
 def refuse() -> None:
-    """Stop before anything is changed if a port or unit is taken, or records would be stranded."""
+    """Stop before anything is changed if a port or a unit's name is somebody else's."""
     if not (seen := read(host)):
         return
     sets = {host.name: list(roles.rendered().values())}
     if found := occupied.refusals(cluster(), sets, {host.name: seen}):
         lines = "".join(f"\n  {one}" for one in found)
         raise DeployError(f"refused, and no host was changed:{lines}")
-    spools = host.get_fact(UnlistedSpools, of=host.name)
-    consent.given(producers.dropped_topics(host.name, seen, spools))
-    for sentence in producers.stranded(host.name, seen, spools):
-        logger.warning(sentence)
 
 
 @deploy("Start the relay")

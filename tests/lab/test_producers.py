@@ -75,8 +75,8 @@ def test_a_renewal_restarts_the_relay_and_a_retry_across_it_is_a_repeat(cluster)
 
 
 @pytest.mark.drill
-def test_records_that_wait_outlive_the_removal_of_their_topic(cluster, tmp_path):
-    """The relay has the topic and is cut off from the brokers; then the topic goes, and returns."""
+def test_records_that_wait_are_sent_after_the_removal_of_their_topic(cluster, tmp_path):
+    """The relay has the topic and is cut off from the brokers when the topic goes."""
     both = inventory_with(cluster, tmp_path, producers__app1__topics=["trades", LETTERS])
     assert f"{RELAY_UNIT}: is restarted" in fab(both, "plan").text
     succeeds(both, "deploy")
@@ -88,13 +88,7 @@ def test_records_that_wait_outlive_the_removal_of_their_topic(cluster, tmp_path)
     routes("add")
     try:
         receipt = post(cluster, LETTERS)
-        refused = fab(cluster.path, "deploy")
-        assert refused.code == 1
-        assert f"--allow=spool:{APP}:{LETTERS}" in refused.text
-        succeeds(cluster.path, "deploy", f"--allow=spool:{APP}:{LETTERS}")
+        succeeds(cluster.path, "deploy")
     finally:
         routes("delete")
-    assert f"no relay sends {SPOOLS}/{LETTERS}" in fab(cluster.path, "plan").text
-    succeeds(both, "deploy")
     acknowledged(cluster, receipt, LETTERS)
-    succeeds(cluster.path, "deploy")

@@ -80,21 +80,15 @@ class Plan:
 
 
 def plan(
-    cluster: Cluster,
-    sets: Sets,
-    every: Snapshot,
-    topics: Topics,
-    allowed: Collection[str] = (),
-    spools: Mapping[str, producers.Unlisted] | None = None,
+    cluster: Cluster, sets: Sets, every: Snapshot, topics: Topics, allowed: Collection[str] = ()
 ) -> Plan:
     """Make the plan. `every` shows nodes and producers. `topics` is how the cluster's topics differ
-    from the inventory's. `spools` is by producer.
+    from the inventory's.
     """
     staged = {n: any(s.staged for s in m.sets.values()) for n, m in every.machines.items()}
     bare = [n for n in sets if not staged.get(n, every.unasked.get(n) != BARE)]
     nodes = {n: m for n, m in every.machines.items() if n not in cluster.producers}
     seen = replace(every, machines=nodes)
-    relays = [(name, every.machines[name], of) for name, of in (spools or {}).items()]
     unset = [
         {"topic": name, "kind": "unset", "what": what, "found": of.own[what], "expected": ""}
         for name, what in removed(cluster, seen.machines)
@@ -102,7 +96,6 @@ def plan(
     ]
     topics = [*topics, *unset]
     risky = consent.needed(cluster, sets, seen.machines, topics)
-    risky += [one for relay in relays for one in producers.dropped_topics(*relay)]
     others = (*mismatches(cluster, every.machines), *revoking_nobody(cluster, seen.machines))
     refused = (
         *(Refusal((), one.key, "the machines'", "this one", one.what, one.do) for one in others),
@@ -133,7 +126,6 @@ def plan(
                 if r.allow in allowed
             ),
             *left_alone.notes(cluster, seen),
-            *(note for relay in relays for note in producers.stranded(*relay)),
             *_upgrade(seen, rolled),
             *_waiting(cluster, seen, rolled),
         ),

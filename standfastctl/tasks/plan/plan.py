@@ -29,7 +29,7 @@ from __future__ import annotations
 import json
 import textwrap
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from typing import Any, TypeVar
 
 from rich.console import Console
@@ -40,16 +40,14 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
-from standfastctl.cluster.plan import producers
 from standfastctl.cluster.plan.deployed import Topics
 from standfastctl.cluster.plan.last_stand import STANDS
 from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.plan.steps import Change, Step
-from standfastctl.cluster.roll.commands import sh
 from standfastctl.connect import allow
 from standfastctl.errors import INTERRUPTED, ending
 from standfastctl.queries import ask
-from standfastctl.tasks import console, rendered, split
+from standfastctl.tasks import console, rendered
 from standfastctl.tasks.plan import try_clients
 from standfastctl.tasks.plan.topics import differences
 
@@ -72,24 +70,14 @@ def main(as_json: bool) -> int:
             try_clients.check(cluster)
             sets = rendered(cluster, producers=True)
             seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
-            spools, unasked = split(_spools(cluster, seen))
-            seen = replace(seen, unasked={**seen.unasked, **unasked})
     except SystemExit as end:  # the error is printed; 2 would mean that there is something to do
         return INTERRUPTED if end.code == INTERRUPTED else 1
-    found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed(), spools)
+    found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
     if as_json:
         print(json.dumps(as_object(cluster, found), indent=2))
     else:
         show(found, console())
     return found.code
-
-
-def _spools(cluster: Cluster, seen: Snapshot) -> dict[str, producers.Unlisted | OSError]:
-    def one(name: str) -> producers.Unlisted:
-        command = sh(producers.ask_unlisted(cluster.producers[name]))
-        return producers.unlisted(connect.run(cluster, name, command))
-
-    return connect.each((name for name in cluster.producers if name in seen.machines), one)
 
 
 def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:

@@ -1,7 +1,5 @@
 """What a producer gets, what a plan says of it, and what keeps a deploy from stranding records."""
 
-import json
-import subprocess
 from dataclasses import replace
 
 import pytest
@@ -11,7 +9,7 @@ from standfastctl.cluster.files.entrances import admitted, entrances
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import RELAY_UNIT, Firewall, Security
 from standfastctl.cluster.observed.seen import DiskSeen, Listener, ProcessSeen
-from standfastctl.cluster.plan import consent, occupied, producers
+from standfastctl.cluster.plan import consent, occupied
 from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.preflight import preflight
 from standfastctl.cluster.renewal import commands
@@ -23,7 +21,6 @@ from tests.unit.roles.test_monitor import shell
 from tests.unit.verify_base import ARTIFACTS, machine, set_seen
 
 LAB = replace(lab_with()[0], consumers={})
-LETTERS = "trades.dead-letter"
 
 
 def with_app1(of=LAB, **changes):
@@ -51,11 +48,11 @@ def deployed(cluster, name="app1", **changes):
     return machine(**found | changes)
 
 
-def planned(cluster, app1, spools=None, allowed=()):
+def planned(cluster, app1):
     whole, nodes = lab_with()
     cluster = replace(whole, producers=cluster.producers)
     every = {**nodes, "app1": sets(cluster)}
-    return plan(cluster, every, seen(app1=app1), [], allowed, {"app1": spools or {}})
+    return plan(cluster, every, seen(app1=app1), [])
 
 
 def test_a_producer_gets_users_and_three_units_and_no_setting_of_its_machine():
@@ -106,38 +103,6 @@ def test_a_plan_says_that_the_deploy_restarts_a_changed_relay():
         f"{RELAY_UNIT}: is restarted at once, with its new files"
     ]
     assert found.steps == ()
-
-
-@pytest.mark.parametrize("waiting", [3, None], ids=["records wait", "unreadable"])
-def test_a_topic_is_taken_from_a_relay_only_with_consent_and_its_spool_is_named_later(waiting):
-    before, name = deployed(with_app1(topics=("trades", LETTERS))), f"spool:app1:{LETTERS}"
-    assert planned(LAB, before).refused == ()
-    assert [one.allow for one in planned(LAB, before, {LETTERS: waiting}).refused] == [name]
-    assert planned(LAB, before, {LETTERS: waiting}, [name]).refused == ()
-    later = planned(LAB, deployed(LAB), {LETTERS: waiting})
-    assert later.refused == ()
-    assert f"no relay sends {layout.SPOOLS}/{LETTERS}" in later.notes[0]
-
-
-def test_the_spools_of_unlisted_topics_are_asked_for(tmp_path, monkeypatch):
-    spools, program = tmp_path / "spools", tmp_path / "standfast"
-    monkeypatch.setattr(producers, "SPOOLS", str(spools))
-    monkeypatch.setattr(producers, "STANDFAST", str(program))
-    program.write_text('#!/bin/sh\ncat "$2/state"\n')
-    program.chmod(0o755)
-
-    def ask():
-        command = ["sh", "-c", producers.ask_unlisted(LAB.producers["app1"])]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
-        return producers.unlisted(done.stdout)
-
-    assert ask() == {}
-    for topic, waiting in {"trades": [[1, 9]], ".old": [[4, 5], [8, 8]], "sent": []}.items():
-        (spools / topic).mkdir(parents=True)
-        (spools / topic / "state").write_text(json.dumps({"waiting": waiting}, indent=1))
-    (spools / "broken").mkdir()
-    (spools / "lost+found").mkdir()
-    assert ask() == {".old": 3, "broken": None}
 
 
 def needs(old, new):
