@@ -132,6 +132,14 @@ def brokers(
             servers.stop(name)
 
 
+def settle(folder: Path) -> None:
+    """Nobody pays for the turn before: its records are on the disk, and out of the memory."""
+    os.sync()
+    for segment in [*folder.glob("*/broker-*/data/*/*.log"), *folder.glob("*/*.spool")]:
+        with segment.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def _converged(cluster: Cluster, folder: Path) -> bool:
     try:
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as said:

@@ -9,17 +9,15 @@ Kafka's own settings.
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from functools import partial
-from pathlib import Path
 
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
-from bench import contest, senders
-from bench.brokers import Brokers, brokers, scratch
+from bench import contest
+from bench.brokers import Brokers, brokers, scratch, settle
 from bench.contest import Figures
 from bench.senders import PerfTest
 from standfastctl import connect
@@ -37,12 +35,11 @@ TOPICS = {
 # threads, buffers and flushing are Kafka's defaults.
 WHO_AND_WHERE = ("broker.id", "listeners", "log.dirs", "zookeeper.connect")
 BATCHES = {"batch.size": "1000000", "linger.ms": "20"}  # as the feed has them
-FIVE, ONE = ({"max.in.flight.requests.per.connection": number} for number in "51")
+ONE = {"max.in.flight.requests.per.connection": "1"}
 SMALL, LARGE = (600_000, 100), (80_000, 1000)  # records a turn, and the bytes of each
-DEFAULT, PLAIN, TOOL = "Standfast: TLS, flush", "no TLS, flush", "Kafka's producer test"
-CONTESTS = ("small", "large", "steady", "feed-small", "feed-large", "settings")
-RATES = ("records/s", "ratio")
-COLUMNS = {"feed-small": RATES, "feed-large": RATES, "settings": ("ratio",)}  # of the page
+DEFAULT, PLAIN = "Standfast: TLS, flush", "no TLS, flush"
+CONTESTS = ("small", "large", "steady", "settings")
+COLUMNS = {"settings": ("ratio",)}  # of the page
 Contestants = Mapping[str, Callable[[], Figures]]
 
 
@@ -95,14 +92,6 @@ def _contests(
     ):
         contestants = {who: partial(send, *load) for who, send in profiles.items()}
         yield name, "" if name == "steady" else PLAIN, warm_up, contestants
-    for name, load, fewer in ("feed-small", SMALL, 120_000), ("feed-large", LARGE, LARGE[0]):
-        by_python = (tls, TOPIC, fewer, load[1])
-        yield name, TOOL, 0, {
-            TOOL: partial(profiles[DEFAULT], *load, BATCHES),
-            "the feed": partial(senders.feed, *by_python, {}),
-            "the feed, 5 in flight": partial(senders.feed, *by_python, FIVE),
-            "floor: its library alone": partial(senders.library, *by_python),
-        }  # fmt: skip
     slow.send(tls, TOPIC, 100_000, 100, BATCHES)
     yield "settings", DEFAULT, 0, _settings(tool, slow, tls)
 
@@ -138,14 +127,6 @@ def _set(on: Brokers, entry: ConfigEntry) -> None:
     for host in on.cluster.hosts.values():
         broker = ConfigResource("broker", str(host.broker_id), incremental_configs=[entry])
         admin.incremental_alter_configs([broker])[broker].result(LONG)
-
-
-def settle(folder: Path) -> None:
-    """Nobody pays for the turn before: its records are on the disk, and out of the memory."""
-    os.sync()
-    for segment in folder.glob("*/broker-*/data/*/*.log"):
-        with segment.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 if __name__ == "__main__":

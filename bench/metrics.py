@@ -20,9 +20,9 @@ from pathlib import Path
 from confluent_kafka.admin import NewTopic
 
 from bench import contest
-from bench.brokers import Brokers, brokers, scratch
+from bench.brokers import Brokers, brokers, scratch, settle
 from bench.contest import Figures
-from bench.intake import BATCHES, SMALL, TOPIC, settle
+from bench.intake import BATCHES, SMALL, TOPIC
 from bench.senders import PerfTest
 from standfast.probe.machine_figures import relay
 from standfast.servers.local import Server

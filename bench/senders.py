@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 import secrets
+import shutil
 import subprocess
 import time
 from collections.abc import Mapping
@@ -19,7 +20,7 @@ from standfast.feed import Feed
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
 from standfastctl.drills.wait import LONG, Ended, wait_until
 
-RATE = "records/s"
+RATE, CPU = "records/s", "CPU a record, µs"
 PERCENTILES = {"median, ms": 0.5, "99 %, ms": 0.99, "99.9 %, ms": 0.999}
 SUMMARY = re.compile(
     r"(\d+) records sent, ([\d.]+) records/sec.* (\d+) ms 50th.* (\d+) ms 99th, (\d+) ms 99.9th"
@@ -78,30 +79,37 @@ class PerfTest:
         self._java.communicate(timeout=LONG)
 
 
-def feed(to: Brokers, topic: str, records: int, size: int, settings: Mapping[str, str]) -> Figures:
-    """As PerfTest.send, by the feed with a ledger; each record has a key and the feed's headers on
-    top of its `size`. `settings` are laid over the feed's own. Raises Failure.
+def feed(
+    to: Brokers, topic: str, records: int, size: int, settings: Mapping[str, str],
+    spool: bool = False,
+) -> Figures:  # fmt: skip
+    """Send by the feed, with a ledger or a spool; each record has a key and the feed's headers on
+    top of its `size`. `settings` are laid over the feed's own. Returns RATE and CPU, or
+    raises Failure.
     """
-    ledger, value = to.servers.folder / "ledger", _value(size)
-    ledger.unlink(missing_ok=True)
+    folder, value = to.servers.folder / "feed-files", _value(size)
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
     given = {**clients.default_settings("producer"), **settings}
     began = time.monotonic()
     with Feed(
-        to.as_application(), topic, ledger=ledger, settings=given, drain=LONG,
+        to.as_application(), topic, settings=given, drain=LONG,
+        ledger=None if spool else folder / "ledger", spool=folder if spool else None,
         stop=lambda: time.monotonic() > began + LONG,
     ) as sender:  # fmt: skip
         sender.send(KEYS[0], value)  # the library takes up to a second to begin
         wait_until(lambda: sender.acknowledged, LONG, "the first acknowledgement", every=0.01)
-        began = time.monotonic()
+        began, cpu = time.monotonic(), time.process_time()
         for number in range(1, records):
             sender.send(KEYS[number % 1000], value)
-    rate = records / (time.monotonic() - began)
-    return {RATE: rate} | {what: sender.pauses.percentile(n) for what, n in PERCENTILES.items()}
+    if sender.acknowledged != records:
+        raise Ended(f"{topic}: the brokers took {sender.acknowledged} of {records} records")
+    return _figures(records, began, cpu)
 
 
 def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
     """The feed's floor: its library sends such records from a bare loop, and keeps no ledger.
-    Returns RATE. Raises Overdue.
+    Returns RATE and CPU. Raises Overdue.
     """
     value, errors = _value(size), []
     headers = [(name, b"1" * 11) for name in (FEED_HEADER, SEQUENCE_HEADER, EVENT_TIME_HEADER)]
@@ -111,14 +119,19 @@ def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
     )  # fmt: skip
     producer.produce(topic, value)
     producer.flush(LONG)
-    began = time.monotonic()
+    began, cpu = time.monotonic(), time.process_time()
     for number in range(1, records):
         producer.produce(topic, value, KEYS[number % 1000], headers=headers)
         if number % 1000 == 0:
             producer.poll(0)
     if producer.flush(LONG) or any(errors):
         raise Ended(f"{topic}: the brokers did not take all {records} records")
-    return {RATE: records / (time.monotonic() - began)}
+    return _figures(records, began, cpu)
+
+
+def _figures(records: int, began: float, cpu: float) -> Figures:
+    seconds, used = time.monotonic() - began, time.process_time() - cpu
+    return {RATE: records / seconds, CPU: 1e6 * used / records}
 
 
 def _value(size: int) -> bytes:
