@@ -6,6 +6,7 @@ An entry that the code makes itself is not checked.
 
 from __future__ import annotations
 
+import codecs
 import errno
 import ipaddress
 import re
@@ -37,9 +38,9 @@ ANSWER = 120.0  # seconds for a command that prints a secret: it may ask the ope
 _asking = threading.Lock()
 
 
-def read(path: Path, most: int = MOST) -> str:
+def read(path: Path, most: int = MOST, *, bom: bool = False) -> str:
     """Return a file's text. Raises UnicodeDecodeError, or OSError, also for a device, a pipe or a
-    file of more than `most` bytes.
+    file of more than `most` bytes. With `bom`, a byte order mark may name UTF-8 or UTF-16.
     """
     if path.exists() and not path.is_file() and not path.is_dir():
         raise OSError(errno.EINVAL, "it is a device or a pipe")
@@ -47,7 +48,9 @@ def read(path: Path, most: int = MOST) -> str:
         data = file.read(most + 1)
     if len(data) > most:
         raise OSError(errno.EFBIG, f"it is larger than {most} bytes")
-    return data.decode("utf-8")
+    if bom and data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16")
+    return data.decode("utf-8").removeprefix("\ufeff" if bom else "")
 
 
 def secret(command: tuple[str, ...], key: str, what: str) -> str:
@@ -82,7 +85,7 @@ def password(path: Path, key: str, user: str, decrypt: tuple[str, ...] = ()) -> 
     place = f"{key}: {path}"
     text = secret((*decrypt, str(path)), place, "password") if decrypt else ""
     try:
-        text = text or read(path).strip()
+        text = (text or read(path, bom=True)).removeprefix("\ufeff").strip()
     except UnicodeDecodeError:
         raise OSError(f"{place} must be UTF-8 text") from None
     except OSError as error:

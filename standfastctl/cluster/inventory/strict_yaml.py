@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from standfastctl.cluster import fields
+from standfastctl.cluster import fields, model
 from standfastctl.cluster.problems import InventoryError, Problem
 
 _MAP, _LIST, _TEXT = (f"tag:yaml.org,2002:{kind}" for kind in ("map", "seq", "str"))
@@ -21,6 +23,17 @@ _NULL, _BOOL, _INT, _FLOAT = (
 MOST_VALUES = 100_000
 # libyaml and PyYAML read some texts with these characters differently.
 ODD = re.compile(r"[\t\ufeff]|^[^#\n]*[?!%]|[|>][-+0-9]*#", re.MULTILINE)
+CLOSING = re.compile(r"^---(?!\S)(?:\s|#[^\r\n]*+)*\Z", re.MULTILINE)  # with nothing below it
+INDENTING_TAB = re.compile(r"(?<![^\r\n]) *\t[ \t]*+[^#\r\n\0]")
+# Under these keys True is true. Elsewhere it stays a text: a setting reaches the hosts as typed.
+SWITCHES = {
+    key
+    for entry in vars(model).values()
+    if isinstance(entry, type) and is_dataclass(entry)
+    for key, kind in entry.__annotations__.items()
+    if kind == "bool"
+}
+CAPITALS = {"True": True, "TRUE": True, "False": False, "FALSE": False}
 SENTENCES = {  # PyYAML's messages, and ours in their place
     r"mapping values are not allowed here": "a colon too many, or not indented as the line above",
     r"expected <block end>.*": "not indented as the lines above",
@@ -28,6 +41,7 @@ SENTENCES = {  # PyYAML's messages, and ours in their place
     r"found character '(.)'.*": r"a value that begins with \1; quote it",
     r"(found undefined alias|expected alphabetic).*": "a value that begins with * or &; quote it",
     r"found unexpected end of stream": "a quote that is never closed",
+    r"but found another document": "a second document; remove this ---",
     r"expected ',' or '(.)'.*": r"a list or a mapping without its \1",
 }
 
@@ -36,6 +50,16 @@ class _Composer(yaml.SafeLoader):
     """Only `true` and `false` are booleans and only plain decimals are numbers, as in YAML 1.2."""
 
     yaml_implicit_resolvers: dict[Any, Any] = {}  # noqa: RUF012  (PyYAML's own way to say it)
+
+    def scan_to_next_token(self) -> None:
+        """Also pass over tabs that do not indent, as YAML allows and PyYAML does not."""
+        skip: Callable[[], None] = super().scan_to_next_token
+        skip()
+        while self.buffer[self.pointer] == "\t":
+            if INDENTING_TAB.match(self.buffer, self.pointer - self.column):
+                return
+            self.forward()
+            skip()
 
 
 for _tag, _pattern, _first in (
@@ -86,7 +110,7 @@ def read(path: Path, shown_as: Path | str | None = None) -> dict[str, Any]:
 def _composed(path: Path) -> yaml.Node | Problem:
     """The file as PyYAML's tree of nodes, or why it has none."""
     try:
-        node = _node(fields.read(path))
+        node = _node(CLOSING.sub("", fields.read(path, bom=True)))
     except FileNotFoundError:
         return Problem("", "no such file; name an inventory that exists")
     except UnicodeDecodeError as error:
@@ -111,6 +135,9 @@ def _no_yaml(error: yaml.MarkedYAMLError) -> Problem:
         if found := re.fullmatch(pattern, what):
             what = found.expand(ours)
             break
+    above = (mark.buffer or "").splitlines()[: mark.line + 1] if mark else []
+    if odd := [n for n, line in enumerate(above, start=1) if "\xa0" in line.partition("#")[0]]:
+        what += f"; line {odd[-1]} has a no-break space in place of a blank"
     open_there = re.search("flow|scalar", error.context or "")
     if open_there and began and mark and began.line != mark.line:
         what += f"; it begins on line {began.line + 1}"
@@ -176,4 +203,6 @@ def _mapping(
             continue
         lines[name] = line
         tree[name] = _value(value, place, problems, above)
+        if name in SWITCHES and isinstance(value, yaml.ScalarNode) and not value.style:
+            tree[name] = CAPITALS.get(value.value, tree[name])
     return tree
