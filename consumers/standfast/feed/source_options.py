@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import sys
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import filterfalse
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from standfast.feed import sources
+from standfast.errors import UserError
+from standfast.feed import source_csv, source_json, source_times, sources
 from standfast.feed.ledger import read_head
 from standfast.ranges import Gather
 
@@ -25,11 +28,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the options that say what is sent."""
     what = parser.add_mutually_exclusive_group(required=True)
     what.add_argument("--csv", metavar="FILE", help="a CSV with a header line; - is stdin")
-    what.add_argument("--json", metavar="FILE", dest="lines", help="JSON objects, one a line; -")
+    what.add_argument("--json", metavar="FILE", dest="lines", help="JSON lines or an array; -")
     what.add_argument("--generate", type=int, metavar="N", help="N made-up trades; 0: no end")
     parser.add_argument("--seed", type=int, default=1, help="of the generator (default 1)")
     parser.add_argument("--key", metavar="COLUMN", help="its value is the record's key")
-    parser.add_argument("--event-time", metavar="COLUMN", help="milliseconds, or ISO 8601")
+    parser.add_argument("--event-time", metavar="COLUMN", help="its value is the event time")
+    formats = f"{source_times.NAMES}, or a strptime pattern"
+    parser.add_argument("--time-format", metavar="FORMAT", help=formats)
+    parser.add_argument("--encoding", help="such as cp1252 (default: by its BOM, or UTF-8)")
+    parser.add_argument("--delimiter", metavar="CHARACTER", help="or tab (default: detected)")
+    parser.add_argument("--header-line", type=int, metavar="N", help="(default: detected)")
 
 
 @dataclass
@@ -42,7 +50,8 @@ class Source:
 
     def rows(self, ledger: Ledger | None, stop: Callable[[], object]) -> Iterator[Row]:
         """Return the rows that `ledger` lacks. Raises UserError if it is another source's."""
-        return self._rows if ledger is None else sources.unsent(self._rows, ledger, self.name, stop)
+        rows = self._rows if ledger is None else sources.unsent(self._rows, ledger, self.name, stop)
+        return filterfalse(attrgetter("skipped"), rows)
 
 
 @contextmanager
@@ -51,19 +60,48 @@ def opened(args: argparse.Namespace) -> Iterator[Source]:
 
     Also reads `args.resume` and `args.ledger`.
     """
+    how = _reading(args)
     if args.generate is not None:
         label = f"generator seed={args.seed}"
         yield Source(label, label, sources.generated(args.seed, args.generate))
         return
     path, label = args.csv or args.lines, "rows"
+    if args.resume and args.ledger is not None and args.ledger.is_file():
+        before = read_head(args.ledger)
+        if before.version == 1:  # no checksum would notice that the rows are numbered otherwise
+            label = sources.beginning(path, before.source)
+            line, delimiter = how.header_line or 1, how.delimiter or ","
+            how = replace(how, header_line=line, delimiter=delimiter, documents=False)
     with sources.opened(path) as file:
-        read = sources.csv_rows if args.csv else sources.json_rows
-        rows = read(file, path, args.key, args.event_time)
-        if args.resume and args.ledger is not None and args.ledger.is_file():
-            before = read_head(args.ledger)
-            if before.version == 1:
-                label = sources.beginning(path, before.source)
-        yield Source(path, label, rows)
+        read = source_csv.rows if args.csv else source_json.rows
+        yield Source(path, label, read(file, path, how))
+
+
+def _reading(args: argparse.Namespace) -> sources.Reading:
+    """Check the options that say how to read. Raises UserError."""
+    for option, value, needs, given in (
+        ("--time-format", args.time_format, "--event-time", args.event_time),
+        ("--encoding", args.encoding, "--csv or --json", args.csv or args.lines),
+        ("--delimiter", args.delimiter, "--csv", args.csv),
+        ("--header-line", args.header_line, "--csv", args.csv),
+    ):
+        if value is not None and given is None:
+            raise UserError(option, f"needs {needs}")
+    delimiter = "\t" if args.delimiter in ("tab", "\\t") else args.delimiter
+    if delimiter is not None and (len(delimiter) != 1 or delimiter in '"\r\n'):
+        raise UserError("--delimiter", f"must be one character or the word tab, is {delimiter!r}")
+    if args.header_line is not None and args.header_line < 1:
+        raise UserError("--header-line", f"must be 1 or more, is {args.header_line}")
+    if args.time_format is not None:
+        source_times.check_format(args.time_format)
+    try:
+        "a".encode("utf-8" if args.encoding is None else args.encoding)
+    except (LookupError, ValueError):
+        what = f"must be a text encoding such as cp1252 or utf-16-le, is {args.encoding!r}"
+        raise UserError("--encoding", what) from None
+    return sources.Reading(
+        args.key, args.event_time, args.time_format, args.encoding, delimiter, args.header_line
+    )
 
 
 class BadRows:

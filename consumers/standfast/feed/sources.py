@@ -6,29 +6,47 @@ the same number whenever the source is read again, whatever became of earlier ro
 
 from __future__ import annotations
 
-import csv
-import json
 import sys
 from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from hashlib import sha256
 from itertools import chain, count
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import TYPE_CHECKING, cast
 
-from standfast.errors import Failure, UserError
+from standfast.errors import UserError
+from standfast.feed import source_times
 from standfast.feed.ledger import BLOCK, checksum
 from standfast.feed.trades import trade
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Iterator
+    from io import BufferedIOBase
 
     from standfast.feed.ledger import Ledger
 
-LONGEST = 1 << 26  # bytes of a line at most: more than any record; stops input without lines
-FIELD = 1 << 20  # characters of a CSV field at most: bounds a quote that is never closed
+SAME = (
+    "--resume needs the same lines in the same places, and the same options. Releases before 1.0"
+    " read every CSV as with --header-line 1 --delimiter ,"
+)
+
+
+@dataclass(frozen=True)
+class Reading:
+    """How to read a file. None: as the file suggests. `documents`: JSON may span lines."""
+
+    key: str | None = None
+    event_time: str | None = None
+    time_format: str | None = None
+    encoding: str | None = None
+    delimiter: str | None = None
+    header_line: int | None = None
+    documents: bool = True
+
+    def unix_ms(self, value: object) -> int:
+        """Read an event time. Raises ValueError."""
+        return source_times.unix_ms(value, self.time_format)
 
 
 @dataclass(slots=True)
@@ -36,7 +54,10 @@ class Row:
     """A row to send. If it cannot be sent, `problem` names the line and says why.
 
     `lines`: how many lines of the file the row spans; only the first one's number is used.
-    `line` and `last_line`: where it stands in a CSV file; 0 where `sequence` is its line.
+    `line` and `last_line`: where it stands in the file; 0 where `sequence` is its line.
+
+    A ledger of an earlier release may hold a row that is `skipped` or has a problem, or hold its
+    `untidied` value. So these rows keep their key and value, for the ledger's checksums.
     """
 
     sequence: int
@@ -47,6 +68,8 @@ class Row:
     lines: int = 1
     line: int = 0
     last_line: int = 0
+    skipped: bool = False
+    untidied: bytes | None = None
 
 
 def generated(seed: int, number: int) -> Iterator[Row]:
@@ -56,119 +79,26 @@ def generated(seed: int, number: int) -> Iterator[Row]:
         yield Row(sequence, key, value)
 
 
-def csv_rows(file: BinaryIO, name: str, key: str | None, event_time: str | None) -> Iterator[Row]:
-    """Each row of a CSV with a header line, as a JSON object of texts. The first one is number 1.
-
-    Raises UserError where the header line will not do, or lacks a column that is asked for.
-    """
-    csv.field_size_limit(FIELD)
-    text = (line.decode("utf-8", "surrogateescape") for line in _lines(file, name))
-    reader = csv.reader(text, strict=True)
-    columns = _columns(reader, name)
-    for wanted in (key, event_time):
-        if wanted is not None and wanted not in columns:
-            raise UserError(name, f"has no column {wanted!r}; it has {', '.join(columns)}")
-    header = reader.line_num
-
-    def rows() -> Iterator[Row]:
-        while True:
-            first = reader.line_num + 1
-            row = Row(first - header)
-            try:
-                cells = next(reader, None)
-                if cells is None:
-                    return
-                if not cells:  # an empty line
-                    continue
-                if len(cells) != len(columns):
-                    raise ValueError(f"has {len(cells)} columns, the header line {len(columns)}")
-                if "\0" in "".join(cells):
-                    raise ValueError("has a NUL byte")
-                content = dict(zip(columns, cells, strict=True))
-                _address(row, content, key, event_time)
-                row.value = json.dumps(content, ensure_ascii=False).encode()
-            except (ValueError, csv.Error) as error:
-                row.problem = f"{name}:{first}: {_said(error)}"
-                if reader.line_num > first:
-                    row.problem += f"; by its quotes this row reaches to line {reader.line_num}"
-            row.line, row.last_line = first, reader.line_num
-            row.lines = reader.line_num - first + 1
-            yield row
-
-    return rows()
+def matching(names: list[str], wanted: str) -> list[str]:
+    """Return `wanted` if it is among `names`, else those that differ in case or outer blanks."""
+    if wanted in names:
+        return [wanted]
+    return [name for name in names if name.strip().casefold() == wanted.strip().casefold()]
 
 
-def _columns(reader: Iterator[list[str]], name: str) -> list[str]:
-    """Return the header line's column names. Raises UserError if they are unusable."""
-    try:
-        columns = next(reader, [])
-        "".join(columns).encode()
-    except (ValueError, csv.Error) as error:
-        raise UserError(f"{name}:1", f"the header line: {_said(error)}") from error
-    if not columns:
-        raise UserError(name, "has no header line")
-    for column, number in Counter(columns).items():
-        if number > 1:
-            raise UserError(f"{name}:1", f"has {number} columns named {column!r}: rename them")
-    if len(columns) == 1 and any(other in columns[0] for other in ";\t|"):
-        raise UserError(f"{name}:1", f"is one column, {columns[0]!r}: separate them by commas")
-    return columns
+def note(place: str, what: str) -> None:
+    """Tell the user how a file is read, where that was a choice."""
+    print(f"standfast: {place}: {what}", file=sys.stderr)
 
 
-def json_rows(file: BinaryIO, name: str, key: str | None, event_time: str | None) -> Iterator[Row]:
-    """Each line of a file of JSON objects, its bytes unchanged. The first line is number 1."""
-    for sequence, line in enumerate(_lines(file, name), start=1):
-        if line.isspace():
-            continue
-        row = Row(sequence)
-        try:
-            content = json.loads(line)
-            if not isinstance(content, dict):
-                raise ValueError("is not a JSON object")
-            _address(row, content, key, event_time)
-            row.value = line.rstrip(b"\r\n")
-        except (ValueError, RecursionError) as error:
-            row.problem = f"{name}:{sequence}: {_said(error)}"
-        yield row
-
-
-def _lines(file: BinaryIO, name: str) -> Iterator[bytes]:
-    """Yield the lines of a text, without a leading byte order mark.
-
-    Raises UserError for UTF-16 or an overlong line, Failure where it cannot be read to its end.
-    """
-    try:
-        line = file.readline(LONGEST).removeprefix(b"\xef\xbb\xbf")
-        if line.startswith((b"\xff\xfe", b"\xfe\xff")):
-            raise UserError(name, "is UTF-16: save it as UTF-8")
-        while line:
-            if len(line) == LONGEST:
-                raise UserError(name, f"has a line of over {LONGEST >> 20} MB: is it a text?")
-            yield line
-            line = file.readline(LONGEST)
-    except OSError as error:
-        raise Failure(name, f"cannot be read to its end: {error.strerror}") from error
-
-
-def _address(
-    row: Row, content: Mapping[str, object], key: str | None, event_time: str | None
-) -> None:
-    if key is not None:
-        value = content.get(key)
-        if value in (None, ""):
-            raise ValueError(f"has no {key!r} to be its key")
-        row.key = (value if isinstance(value, str) else json.dumps(value)).encode()
-    if event_time is not None:
-        row.event_time = unix_ms(content.get(event_time))
-
-
-def _said(error: Exception) -> str:
+def reason(error: Exception, how: Reading) -> str:
+    """Say why a row could not be parsed."""
     if isinstance(error, UnicodeError):
-        return "is not UTF-8"
+        return f"is not {how.encoding or 'UTF-8'}: name the file's --encoding, such as cp1252"
     if isinstance(error, RecursionError):
         return "is nested too deep"
     if "new-line character" in str(error):
-        return "has a CR that ends no line: write its lines with LF or CR LF"
+        return "has a line end of another kind than the first line: use one kind"
     return str(error)
 
 
@@ -184,23 +114,38 @@ def unsent(
     last = ledger.acknowledged.last() or 0
     left: list[Row] = []
     checks: Counter[int] = Counter()
+    untidied: Counter[int] = Counter()
     row = Row(0)
     while row.sequence < last:
         if stop():
             return iter(())
         if (found := next(rows, None)) is None:
-            raise UserError(name, f"ends with row {row.sequence}, but row {last} was sent before")
+            what = f"ends with row {row.sequence}, but row {last} was sent before"
+            raise UserError(name, f"{what}: {SAME}")
         row = found
         if row.sequence in ledger.acknowledged:
             checks[row.sequence // BLOCK] += checksum(row.sequence, row.key, row.value)
+            untidied[row.sequence // BLOCK] += checksum(
+                row.sequence, row.key, row.untidied or row.value
+            )
         else:
             left.append(row)
-    for block in sorted(ledger.checks) if ledger.version > 1 else ():
-        if checks[block] != ledger.checks[block]:
-            first, end = max(1, block * BLOCK), min(last, block * BLOCK + BLOCK - 1)
-            what = f"a row from {first} to {end} is not what was sent before under its number"
-            raise UserError(name, f"{what}: --resume needs the same lines in the same places")
-    return chain(left, rows)
+    blocks = sorted(ledger.checks) if ledger.version > 1 else []
+    changed = [block for block in blocks if checks[block] != ledger.checks[block]]
+    if ledger.version > 1 and not changed:
+        return chain(left, rows)
+    if all(untidied[block] == ledger.checks[block] for block in blocks):
+        return map(_untidied, chain(left, rows))
+    block = next((one for one in changed if untidied[one] != ledger.checks[one]), changed[0])
+    first, end = max(1, block * BLOCK), min(last, block * BLOCK + BLOCK - 1)
+    what = f"a row from {first} to {end} is not what was sent before under its number"
+    raise UserError(name, f"{what}: {SAME}")
+
+
+def _untidied(row: Row) -> Row:
+    """Go on as the ledger began: a row that is sent twice must have the same value both times."""
+    row.value = row.untidied or row.value
+    return row
 
 
 def _counted(rows: Iterator[Row]) -> Iterator[Row]:
@@ -213,36 +158,13 @@ def _counted(rows: Iterator[Row]) -> Iterator[Row]:
         yield row
 
 
-def unix_ms(value: object) -> int:
-    """Return the Unix ms of a whole number (already milliseconds) or an ISO 8601 time (UTC if
-    bare).
-
-    Raises ValueError for anything else, and for a number that looks like seconds (1970 to 1973).
-    """
-    try:
-        number = int(str(value))
-    except ValueError:
-        pass
-    else:
-        if 10**8 <= number < 10**11:
-            raise ValueError(f"event time {number} looks like seconds: milliseconds are wanted")
-        return number
-    try:
-        when = datetime.fromisoformat(str(value))
-    except ValueError as error:
-        raise ValueError(f"event time {value!r} is neither milliseconds nor ISO 8601") from error
-    if when.tzinfo is None:
-        when = when.replace(tzinfo=UTC)
-    return round(when.timestamp() * 1000)
-
-
 @contextmanager
-def opened(path: str) -> Iterator[BinaryIO]:
+def opened(path: str) -> Iterator[BufferedIOBase]:
     """A file by its name, standard input by "-". Raises UserError where it cannot be read."""
     if path == "-":
         if sys.stdin is None:
             raise UserError("standard input", "is closed")
-        yield sys.stdin.buffer
+        yield cast("BufferedIOBase", sys.stdin.buffer)
         return
     try:
         file = Path(path).open("rb")  # noqa: SIM115 - closed below, after what it yields to

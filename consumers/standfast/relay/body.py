@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import NoReturn
 
 from standfast.errors import UserError
-from standfast.feed.sources import unix_ms
+from standfast.feed.source_times import strict_ms
 
 MAX_RECORDS = 10_000
 MAX_HEADERS = 100
@@ -60,7 +60,7 @@ def records(body: bytes) -> list[Record]:
 
 def _event_time(given: bytes, prefix: str) -> int:
     try:
-        when = unix_ms(given[:80].decode(errors="replace"))
+        when = strict_ms(given[:80].decode(errors="replace"))
         if not 0 <= when < YEAR_10000:
             raise ValueError("is not in the years 1970 to 9999: send Unix milliseconds")
     except (ValueError, OverflowError) as error:

@@ -9,18 +9,18 @@ from pathlib import Path
 import pytest
 
 from standfast.errors import UserError
-from standfast.feed import sources
+from standfast.feed import source_csv, source_json, source_text, sources
 from standfast.feed.ledger import BLOCK, Ledger, checksum, read_ledger
 from standfast.feed.trades import trade
 from standfast.ranges import Ranges
 
 
 def csv(text: bytes, key: str | None = None, event_time: str | None = None) -> list[sources.Row]:
-    return list(sources.csv_rows(io.BytesIO(text), "in.csv", key, event_time))
+    return list(source_csv.rows(io.BytesIO(text), "in.csv", sources.Reading(key, event_time)))
 
 
 def lines(text: bytes, key: str | None = None, event_time: str | None = None) -> list[sources.Row]:
-    return list(sources.json_rows(io.BytesIO(text), "in.json", key, event_time))
+    return list(source_json.rows(io.BytesIO(text), "in.json", sources.Reading(key, event_time)))
 
 
 def test_a_csv_row_becomes_a_json_object_with_its_key_and_time() -> None:
@@ -34,7 +34,10 @@ def test_a_csv_row_becomes_a_json_object_with_its_key_and_time() -> None:
     [
         (b"a,b\n1,2\n1,2,3\n5,6\n", "in.csv:3: has 3 columns, the header line 2"),
         (b"a,b\n1,2\n,4\n5,6\n", "in.csv:3: has no 'a' to be its key"),
-        (b"a,b\n1,2\n\xff,4\n5,6\n", "in.csv:3: is not UTF-8"),
+        (
+            b"a,b\n1,2\n\xff,4\n5,6\n",
+            "in.csv:3: is not UTF-8: name the file's --encoding, such as cp1252",
+        ),
         (b'a,b\n1,2\n"3"x,4\n5,6\n', "in.csv:3: ',' expected after '\"'"),
         (b"a,b\n1,2\n\0,4\n5,6\n", "in.csv:3: has a NUL byte"),
     ],
@@ -52,8 +55,7 @@ def test_a_bad_csv_row_is_named_and_the_others_keep_their_numbers(
     [
         (b"[1]", "in.json:1: is not a JSON object"),
         (b'{"k": null}', "in.json:1: has no 'k' to be its key"),
-        (b'{"k": 1, "t": "noon"}', "in.json:1: event time 'noon' is neither milliseconds nor"),
-        (b'{"k": 1, "t": 1714521600}', "in.json:1: event time 1714521600 looks like seconds"),
+        (b'{"k": 1, "t": "noon"}', "in.json:1: event time 'noon' has no clear reading"),
         (b'{"k": "\xff"}', "in.json:1: is not UTF-8"),
         (b'{"k": ' + b"[" * 100_000, "in.json:1: is nested too deep"),
     ],
@@ -75,7 +77,7 @@ def test_a_json_line_is_sent_as_it_is() -> None:
 
 def test_a_column_that_is_not_there_is_refused_before_anything_is_sent() -> None:
     with pytest.raises(UserError, match=r"in\.csv: has no column 'id'; it has a, b"):
-        sources.csv_rows(io.BytesIO(b"a,b\n1,2\n"), "in.csv", "id", None)
+        source_csv.rows(io.BytesIO(b"a,b\n1,2\n"), "in.csv", sources.Reading("id"))
 
 
 def test_the_same_seed_makes_the_same_trades() -> None:
@@ -90,10 +92,7 @@ def test_the_same_seed_makes_the_same_trades() -> None:
     [
         (b"", "in.csv: has no header line"),
         (b"id,px,id\n1,2,3\n", "in.csv:1: has 2 columns named 'id'"),
-        (b"id;px\n1;2\n", "in.csv:1: is one column, 'id;px': separate them by commas"),
         (b"id,pr\xe9x\n1,2\n", "in.csv:1: the header line: is not UTF-8"),
-        (b"id,px\r1,2\r", "in.csv:1: the header line: has a CR that ends no line"),
-        ("id,px\n1,2\n".encode("utf-16"), "in.csv: is UTF-16: save it as UTF-8"),
     ],
 )
 def test_a_csv_whose_columns_cannot_be_told_is_refused(header: bytes, problem: str) -> None:
@@ -102,7 +101,8 @@ def test_a_csv_whose_columns_cannot_be_told_is_refused(header: bytes, problem: s
 
 
 def test_what_other_programs_add_to_a_text_is_no_content() -> None:
-    (row,) = csv(b"\xef\xbb\xbfid,px\r\n1,2\r\n\r\n", "id")
+    row, empty = csv(b"\xef\xbb\xbfid,px\r\n1,2\r\n\r\n", "id")
+    assert empty.skipped
     assert (row.key, json.loads(row.value or b"")) == (b"1", {"id": "1", "px": "2"})
     rows = lines(b'\xef\xbb\xbf{"id": 1}\r\n\r\n{"id": 2}\r\n', "id")
     assert [(row.sequence, row.value) for row in rows] == [(1, b'{"id": 1}'), (3, b'{"id": 2}')]
@@ -124,9 +124,9 @@ def test_a_quote_that_nobody_closes_names_the_lines_that_it_took() -> None:
 def test_a_line_without_end_is_refused_before_it_fills_the_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(sources, "LONGEST", 1 << 20)
+    monkeypatch.setattr(source_text, "LONGEST", 1 << 20)
     with Path("/dev/zero").open("rb") as endless, pytest.raises(UserError, match="over 1 MB"):
-        next(sources.json_rows(endless, "/dev/zero", None, None))
+        next(source_json.rows(endless, "/dev/zero", sources.Reading()))
 
 
 def test_a_closed_standard_input_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -197,7 +197,7 @@ def test_an_older_ledger_is_held_against_the_beginning_and_numbers_rows(tmp_path
     counted = Ledger("f", "t", "s", acknowledged=Ranges([(1, 1), (3, 3)]), version=1)
     rows = csv(b'a,b\n1,"\n"\n2,2\n3,3\n\n5,5\n', "a")
     unsent = sources.unsent(iter(rows), counted, "in.csv")
-    assert [(row.sequence, row.key) for row in unsent] == [(2, b"2"), (5, b"5")]
+    assert [(row.sequence, row.key) for row in unsent if not row.skipped] == [(2, b"2"), (5, b"5")]
 
 
 def test_an_older_ledger_that_went_on_by_line_numbers_keeps_them(tmp_path):

@@ -1,0 +1,62 @@
+# What keeps the feed from misreading a file.
+
+consumers/standfast/feed/source_text.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: A gzip file's checksum is tested before any row is sent.
+      text: if file.seekable()
+      becomes: if False
+    - why: A gzip stream that breaks off is no end of the file.
+      text: "if not member.eof:\n        raise"
+      becomes: "if False:\n        raise"
+    - why: A line of too many values is not parsed.
+      text: if len(line) > LONG and
+      becomes: if False and
+
+consumers/standfast/feed/source_header.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: Rows above a wider header are not dropped as a title.
+      text: if with_values == [best] and not table
+      becomes: if with_values == [best]
+    - why: JSON is not read as CSV.
+      text: if JSON.match(self.lines[first.line - 1])
+      becomes: if False
+
+consumers/standfast/feed/source_csv.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: A value under an empty name is not dropped.
+      text: if len(unnamed) > 1 and
+      becomes: if False and
+
+consumers/standfast/feed/source_json.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: NaN is not sent as JSON.
+      text: "if self._constant:"
+      becomes: "if False:"
+    - why: An array that breaks off is no complete file.
+      text: if depth or arrays
+      becomes: if False
+
+consumers/standfast/feed/source_times.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: An implausible date is no event time.
+      text: if EARLIEST <= found < LATEST and abs(found) >= DAY
+      becomes: if True
+
+consumers/standfast/feed/source_options.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: A ledger without checksums keeps the header that it began with.
+      text: how = replace(how, header_line=line, delimiter=delimiter, documents=False)
+      becomes: pass
+
+consumers/standfast/feed/sources.py:
+  tests: [standfast/feed/test_saved_files]
+  without:
+    - why: A resumed feed sends the values that its earlier release would have.
+      text: return map(_untidied, chain(left, rows))
+      becomes: return chain(left, rows)
