@@ -14,7 +14,7 @@ from typing import Any
 
 from waitress import utilities, wasyncore
 from waitress.channel import HTTPChannel
-from waitress.server import create_server
+from waitress.server import BaseWSGIServer, create_server
 
 from standfast import clients
 from standfast.supervision import turns
@@ -88,7 +88,7 @@ class Server:
         logging.getLogger("waitress").handlers = clients.log("relay").handlers
         logging.getLogger("waitress.queue").disabled = True  # a line for each request that waits
         self._sockets: dict[int, Any] = {}
-        self._server: Any = create_server(
+        server = create_server(
             application,
             self._sockets,
             sockets=[sock],
@@ -103,7 +103,9 @@ class Server:
             recv_bytes=2**16,
             log_socket_errors=False,
         )
-        self._server.channel_class = _Channel
+        assert isinstance(server, BaseWSGIServer)  # as there is one socket
+        server.channel_class = _Channel
+        self._server: Any = server  # the stubs mistype its active_channels
 
     def turn(self, seconds: float) -> None:
         """Accept, read and write what is ready, waiting at most `seconds` for anything to be."""
