@@ -24,6 +24,9 @@ consumers/standfast/feed/feed.py:
     - why: Nothing counts as acknowledged before the ledger is on the disk.
       text: self._writer.sync()
       becomes: pass
+    - why: Numbers before a jump stay missing until they are acknowledged.
+      text: self._sent.add_range(run[0], run[1] - 1)
+      becomes: pass
     - why: The ledger says from where on records may be there twice.
       text: self._writer.again()
       becomes: pass

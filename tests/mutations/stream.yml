@@ -8,6 +8,9 @@ consumers/standfast/feed/sender.py:
         if self._again or self._broken:
       becomes: |-
         if self._broken:
+    - why: Of many records, none counts as taken that found no room.
+      text: return taken
+      becomes: continue
     - why: What was under way when the producer broke is sent again.
       text: self._again.update(self._flying)
       becomes: pass
