@@ -1,6 +1,7 @@
 """How long the stream stands still on each rung of the ladder, and in a roll.
 
     python -m bench.failover [--rounds 4] [--descents 5] [--others 5] [--before COMMIT] [--tls]
+    python -m bench.failover --rounds 1 --descents 3 --only hung machine
 
 Each contestant has a lab of three hosts and two witnesses, which is off while another has its turn.
 In a turn it goes down the ladder several times under a stream, and rolls its brokers once.
@@ -12,13 +13,14 @@ import re
 import shutil
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 
 from bench import contest
 from bench.contest import Figures, Rounds
 from bench.labs import Site
+from standfast.servers.questions import zookeeper_mode
 from standfastctl import connect
 from standfastctl.cluster.files.layout import KAFKA, SETS, UNITS, ZOOKEEPER
 from standfastctl.cluster.roll.commands import sh
@@ -34,11 +36,15 @@ RUNGS = {
     "consumer": "kill -9 of a collector, until stored",
     "broker": "kill -9 of a broker",
     "controller": "kill -9 of the controller",
+    "hung": "a broker hangs",
+    "hung-controller": "the controller hangs",
+    "hung-leader": "a broker and ZooKeeper's leader hang",
     "machine": "the controller's machine dies silently",
     "second": "a second machine dies",
     "all": "all three boot, from when sshd answers",
     "roll": "a roll of the brokers",
 }
+OF_A_BROKER = ("broker", "controller", "hung", "hung-controller", "hung-leader")
 RATE, ROLL_RATE = 100, 500  # records a second
 UNDER_WAY = 300  # milliseconds after a fault in which an answer from before it may still arrive
 # The settings of servers and clients that say how soon somebody is given up, or tried again.
@@ -63,9 +69,12 @@ def main() -> int:
     parser.add_argument("--others", type=contest.count, default=5, help="those of each other one")
     parser.add_argument("--before", metavar="COMMIT", help="compare with it; printed, not kept")
     parser.add_argument("--tls", action="store_true", help="only with and without; not on the page")
+    alone = "only these rungs, and only Standfast; printed, not kept"
+    parser.add_argument("--only", nargs="+", choices=[*OF_A_BROKER, "machine"], help=alone)
     args = parser.parse_args()
     older = f"commit {args.before}"
-    names = [*([older] if args.before else []), OURS, PLAIN, *([] if args.tls else [DEFAULTS])]
+    others = [PLAIN] if args.tls else [] if args.only else [PLAIN, DEFAULTS]
+    names = [*([older] if args.before else []), OURS, *others]
     sites = {of: Site(n, witnesses=2, tls=of in (OURS, older)) for n, of in enumerate(names)}
     found: dict[str, Rounds] = defaultdict(dict)
     with ExitStack() as labs:
@@ -78,20 +87,30 @@ def main() -> int:
                         site.of_commit(args.before)
                     turn.prepare()
                 # With Kafka's defaults a descent takes five minutes.
-                turn.take({OURS: args.descents, DEFAULTS: 1}.get(name, args.others))
-                publish(found, args.tls)
+                turn.take({OURS: args.descents, DEFAULTS: 1}.get(name, args.others), args.only)
+                if args.only:
+                    show(found)
+                else:
+                    publish(found, args.tls)
     return 0
+
+
+def show(found: Mapping[str, Rounds]) -> None:
+    """Print each rung that Standfast has been measured on."""
+    for rung, rounds in found.items():
+        if OURS in rounds:
+            print(f"\n{rung}\n{contest.table(rounds, OURS, paired=False)}", flush=True)
 
 
 def publish(found: Mapping[str, Rounds], tls: bool) -> None:
     """Print each rung, and keep it for the page without the commit that it is compared with.
     For `tls`, keep all in one result and leave the page alone.
     """
+    show(found)
     rows: Rounds = {}
     for rung, rounds in found.items():
         if OURS not in rounds:
             continue
-        print(f"\n{rung}\n{contest.table(rounds, OURS, paired=False)}", flush=True)
         current = {name: rounds[name] for name in (OURS, PLAIN, DEFAULTS) if name in rounds}
         if not tls and rung in RUNGS:
             contest.keep(f"failover-{rung}", current, OURS)
@@ -129,14 +148,17 @@ class Turn:
         else:
             wait_until(lambda: hosts.archived(self.cluster), LONG, "the archives", every=1)
 
-    def take(self, descents: int) -> None:
-        """Switch the lab on, measure, and switch it off."""
+    def take(self, descents: int, only: Sequence[str] | None) -> None:
+        """Switch the lab on, measure every rung or `only` some, and switch it off."""
         self.site.enter()
         self.boot(*self.cluster.nodes)
         with self.stream(RATE) as stream:
             for _ in range(descents):
-                self.descend(stream)
-        if self.name != DEFAULTS:  # a roll would not take its files
+                for rung in only or OF_A_BROKER:
+                    self.single(rung, stream)
+                if not only:
+                    self.descend(stream)
+        if not only and self.name != DEFAULTS:  # a roll would not take its files
             self.site.change_a_setting()
             self.site.deploy()
             with self.stream(ROLL_RATE) as stream:
@@ -159,12 +181,33 @@ class Turn:
             if problems := stream.result().problems():
                 raise OSError(f"{self.name}: {'; '.join(problems)}")
 
+    def single(self, rung: str, stream: Stream) -> None:
+        """One fault on a healthy cluster, and back to health. The probes end what hangs."""
+        controller, *_, other = self.ranked(stream)
+        leader, signal = self.leader(), partial(hosts.signal, self.cluster)
+
+        def both() -> int:
+            at = signal(leader, "zookeeper.service", "STOP")
+            signal(other, "kafka.service", "STOP")
+            return at
+
+        faults: dict[str, Callable[[], int]] = {
+            "broker": partial(signal, other, "kafka.service"),
+            "controller": partial(signal, controller, "kafka.service"),
+            "hung": partial(signal, other, "kafka.service", "STOP"),
+            "hung-controller": partial(signal, controller, "kafka.service", "STOP"),
+            "hung-leader": both,
+            "machine": partial(self.kill, controller),
+        }
+        self.rung(rung, stream, faults[rung])
+        if controller not in self.alive:
+            self.boot(controller)
+        self.leader()
+        stream.healthy()
+
     def descend(self, stream: Stream) -> None:
-        """Down the ladder, and up again."""
+        """Down the rest of the ladder, and up again."""
         crash = partial(hosts.signal, self.cluster)
-        for rung, place in ("broker", -1), ("controller", 0):
-            self.rung(rung, stream, partial(crash, self.ranked(stream)[place], "kafka.service"))
-            stream.healthy()
         first, second, third = self.ranked(stream)
         self.rung("consumer", stream, partial(crash, first, "consumer-collector.service"))
         stream.restored()
@@ -178,6 +221,19 @@ class Turn:
         """The hosts, the controller's first."""
         controller = wait_until(lambda: stream.seen.brokers().controller, LONG, "a controller")
         return sorted(self.alive, key=lambda host: host != controller)
+
+    def leader(self) -> str:
+        """Wait until every voter serves, and return the one that leads."""
+
+        def found() -> str:
+            port = self.cluster.ports.zookeeper
+            modes = {
+                zookeeper_mode(f"{voter.address}:{port}", 3): name
+                for name, voter in self.cluster.voters.items()
+            }
+            return modes["leader"] if modes.keys() == {"leader", "follower"} else ""
+
+        return wait_until(found, LONG, "every voter to serve", every=1)
 
     def kill(self, *names: str) -> int:
         """Let machines die silently. Returns when."""

@@ -5,12 +5,14 @@ from __future__ import annotations
 import socket
 import time
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from bench import contest, failover
 from bench.failover import standstill
 from bench.relay import relay
+from tests.unit.verify_base import lab
 
 
 def test_a_relay_holds_each_way_for_half_of_the_round_trip() -> None:
@@ -73,3 +75,24 @@ def test_a_commit_that_is_compared_with_is_printed_and_not_kept(
     failover.publish({"broker": {"commit abc": one, failover.OURS: one}}, tls=False)
     assert kept == {"failover-broker": [failover.OURS]}
     assert "commit abc" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("rung", "stopped"),
+    [
+        ("hung", [("kafka3", "kafka.service")]),
+        ("hung-controller", [("kafka2", "kafka.service")]),
+        ("hung-leader", [("witness1", "zookeeper.service"), ("kafka3", "kafka.service")]),
+    ],
+)
+def test_a_hang_stops_the_servers_that_its_rung_names_and_no_other(monkeypatch, rung, stopped):
+    cluster, stream, signal = lab(), Mock(), Mock()
+    leading = f"{cluster.voters['witness1'].address}:"
+    stream.seen.brokers().controller = "kafka2"
+    monkeypatch.setattr(failover.hosts, "signal", signal)
+    monkeypatch.setattr(
+        failover, "zookeeper_mode", lambda at, _: "leader" if leading in at else "follower"
+    )
+    monkeypatch.setattr(failover.Turn, "rung", lambda *given: given[-1]())
+    failover.Turn(failover.OURS, Mock(cluster=cluster), {}).single(rung, stream)
+    assert [call.args[1:] for call in signal.mock_calls] == [(*of, "STOP") for of in stopped]
