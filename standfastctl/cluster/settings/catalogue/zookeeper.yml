@@ -62,6 +62,20 @@ sections:
           took the leader stopped acknowledgements for 12.2 and 13.1 s, with 2 for 9.1 and 10.4 s:
           a new leader starts every session's clock again.
         safe: {between: [2, 10], why: "with less a busy voter is dropped at each slow flush, with more a silent death stops everything for longer"}
+      - name: learner.closeSocketAsync
+        value: "true"
+        since: BROKERS_ACCEPT
+        reason: >-
+          A follower votes as soon as it has given up its leader. By default it first closes the
+          connection, and with TLS that waits for the silent leader for another syncLimit. No
+          session expires meanwhile, so a broker that failed with the leader is replaced that much
+          later.
+      - name: leader.closeSocketAsync
+        value: "true"
+        since: BROKERS_ACCEPT
+        reason: >-
+          The leader may drop a silent follower in the thread that pings all the others. A close that
+          waits there would make them give up their leader.
 
   - title: Nothing lost
     settings:
