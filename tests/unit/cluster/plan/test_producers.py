@@ -7,12 +7,13 @@ import pytest
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.files.entrances import admitted, entrances
 from standfastctl.cluster.files.render import file_sets
-from standfastctl.cluster.model import RELAY_UNIT, Firewall, Security
+from standfastctl.cluster.model import RELAY_UNIT, Firewall, Securing, Security, Stage
 from standfastctl.cluster.observed.seen import DiskSeen, Listener, ProcessSeen
 from standfastctl.cluster.plan import consent, occupied
 from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.preflight import preflight
 from standfastctl.cluster.renewal import commands
+from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.grants import grants
 from standfastctl.cluster.security.identities import of_machine
 from standfastctl.tasks import deploy as deploys
@@ -93,6 +94,19 @@ def test_the_relay_is_restarted_once_its_identitys_files_are_replaced(tmp_path, 
     systemctl = f'echo "$@" $(cat {tmp_path}/relay/ca.crt); exit 5'  # no unit yet: a first deploy
     done = shell(command, tmp_path, chgrp="", systemctl=systemctl)
     assert (done.returncode, done.stdout) == (0, f"try-restart {RELAY_UNIT} new\n")
+
+
+@pytest.mark.parametrize("stage", Stage)
+def test_at_each_stage_of_secure_the_relay_calls_a_port_that_the_stage_before_serves(stage):
+    """A deploy restarts it before the roll has brought the brokers to that stage."""
+    goal = replace(secured(), ports=replace(LAB.ports, kafka=9093))
+    before, now = (
+        stages.at(goal, Securing(Stage(n), 9092, 9093)) for n in (max(stage - 1, 0), stage)
+    )
+    unit = sets(now)[-1].files[RELAY_UNIT]
+    protocol = "SSL" if "STANDFAST_IDENTITY" in unit else "PLAINTEXT"
+    assert f"--bootstrap=198.18.0.11:{before.listeners[protocol]}," in unit
+    assert (protocol == "SSL") == (stage >= Stage.OWN_CLIENTS)
 
 
 def test_a_plan_says_that_the_deploy_restarts_a_changed_relay():
