@@ -12,6 +12,9 @@ consumers/standfast/spool/writer.py:
     - why: A spool never tries a failed sync again.
       text: self.fail(failure)
       becomes: self.pending[:0] = pending
+    - why: A spool writes no group after one that failed.
+      text: 'self.check()  # a group after'
+      becomes: 'pass  # a group after'
     - why: Damage in a spool's synced group is not cut off as a torn end.
       text: write(self._file, synced, self._offset + len(group))
       becomes: pass

@@ -19,6 +19,7 @@ import struct
 import threading
 import time
 from pathlib import Path
+from threading import get_ident
 from typing import TYPE_CHECKING, Any, Literal
 
 from standfast import clients
@@ -130,6 +131,7 @@ class Feed:
         self._expiry = Expiry(bootstrap)
         self._sender = Sender(self.settings, bootstrap, topic, None, self._refuse)
         self._sending = threading.Lock()
+        self._own_thread: int | None = None  # the id of the thread that calls back, while it runs
         self._answers = threading.Condition()
         self._ended = False  # the feed's thread
         self._callbacks = Callbacks()
@@ -202,6 +204,8 @@ class Feed:
             return number
         if on_spooled or bookmark:
             self._needs_spool("on_spooled" if on_spooled else "bookmark")
+        if get_ident() == self._own_thread:  # it would wait for room that only it can free
+            raise UserError("send", "a callback may send only through a spool: use another thread")
         with self._sending:
             number = self.next_sequence if sequence is None else sequence
             when = time.time_ns() // 1_000_000 if event_time is None else event_time
@@ -330,7 +334,7 @@ class Feed:
                     self._sender.check(record)
                 if self._sender.send(record):
                     return
-                if self._stop():
+                if self._stop() or self._ended:
                     raise Failure("feed", f"stopped before record {record.tag} was sent")
                 self._closing.wait(0.005)  # the cluster sets the pace
             raise Failure("feed", self.error)
@@ -363,7 +367,8 @@ class Feed:
         if self._writer is not None:
             self._writer.close()
         if self._spool:
-            self.error = self.error or self._spool.close()
+            error = self._spool.close()
+            self.error = self.error or error
             self._callbacks.spooled(self._spool)
         self.pauses.end(self.outstanding())
         return self.missing()
@@ -422,7 +427,7 @@ class Feed:
 
     def _take(self) -> None:
         """The thread that serves callbacks and flushes the ledger, until close."""
-        synced = time.monotonic()
+        synced, self._own_thread = time.monotonic(), get_ident()
         try:
             while True:
                 closing = self._closing.is_set()
@@ -446,6 +451,7 @@ class Feed:
         except Exception as error:  # noqa: BLE001 - whatever it is, send() must not wait for ever
             self.error = f"{type(error).__name__}: {error}"
         finally:
+            self._own_thread = None
             self._notify(ended=True)
 
     def _send_again(self) -> None:

@@ -15,13 +15,13 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 MAGIC = b"\xf5\x9c"
-RECORD, KEY, COMMIT, SYNCED = 1, 2, 3, 4  # the kinds of frame
+RECORD, KEY, COMMIT, SYNCED, BOOKMARK = 1, 2, 3, 4, 5  # the kinds of frame
 CHECK = Struct("<I")  # the CRC-32 of the rest of the frame, seeded by the spool's salt
 # magic, kind, number, arrival, event time, and the lengths of key, value (-1: null) and headers
 FIELDS = Struct("<2sBqqqiiI")
 HEAD = Struct("<I2xBqqqiiI")
 HEADER = Struct("<Ii")  # the lengths of a header's name and value
-CHUNK, PAGE = 128 * 1024, 4096  # bytes read at a time; the same after a read error
+CHUNK, PAGE = 256 * 1024, 4096  # bytes read at a time; the same after a read error
 SEGMENT = re.compile(r"(\d{20})\.spool")
 
 # kind, number, arrival, event time, key, value, packed headers, the offset of the frame's end

@@ -84,18 +84,19 @@ def _scan(found: Survey, folder: Path, first: int, offset: int) -> None:
         for other in group:
             if other[0] == frames.KEY:
                 found.keys.append(other)
-            elif other[4] and other[5]:
-                bookmarks = bookmarked(bookmarks, other[4].decode(), other[5].decode())
+            elif other[0] == frames.BOOKMARK:
+                bookmarks = bookmarked(bookmarks, other[4] or b"", other[5] or b"")
         group = []
     if last >= first:
         spooled |= Ranges([(first, last)])
     found.checkpoint = replace(saved, spooled=spooled, bookmarks=bookmarks)
 
 
-def bookmarked(bookmarks: dict[str, str], source: str, place: str) -> dict[str, str]:
+def bookmarked(bookmarks: dict[str, str], source: bytes, place: bytes) -> dict[str, str]:
     """Return the latest BOOKMARKS bookmarks, with this one as the last."""
-    others = [pair for pair in bookmarks.items() if pair[0] != source]
-    return dict([*others, (source, place)][-BOOKMARKS:])
+    name, text = (raw.decode(errors="surrogatepass") for raw in (source, place))
+    others = [pair for pair in bookmarks.items() if pair[0] != name]
+    return dict([*others, (name, text)][-BOOKMARKS:])
 
 
 def repair(folder: Path, found: Survey) -> Checkpoint:

@@ -28,7 +28,7 @@ from standfast.records import LARGEST_RECORD
 from standfast.spool import aside, checkpoint, frames, keys, recovery, state
 from standfast.spool.frames import MAGIC, RECORD
 from standfast.spool.reader import Reader
-from standfast.spool.writer import NO_SPACE, SpoolFull, Writer
+from standfast.spool.writer import BOOKMARK_BYTES, BOOKMARK_ROOM, NO_SPACE, SpoolFull, Writer
 from standfast.textfile import sync_folder
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 DEFAULT_BYTES, LEAST_BYTES = 2**30, 2**16
 GROUP_SECONDS = 0.005  # a record that nobody waits for is synced after so long
-RELEASE_SECONDS = 0.01  # between checkpoints that records wait for; more on a slow disk
+RELEASE_SECONDS = 0.02  # between checkpoints that records wait for; more on a slow disk
 ROUTINE_SECONDS = 0.25  # between other checkpoints
 FRAME_BYTES, FIELDS = frames.HEAD.size, frames.FIELDS.pack
 
@@ -139,15 +139,21 @@ class Spool:
         k, v = -1 if key is None else len(key), -1 if value is None else len(value)
         content = (key or b"") + (value or b"") + headers
         size = FRAME_BYTES + len(content)
+        needed = size
+        if bookmark:
+            source, place = _encoded(*bookmark)
+            needed += BOOKMARK_ROOM
         with writer.lock:
-            while size > writer.room:
-                self._make_room(size)
+            while needed > writer.room:
+                self._make_room(needed)
             number, pending = writer.next, writer.pending
             frame = FIELDS(MAGIC, RECORD, number, now, when, k, v, len(headers)) + content
             if not pending:
                 writer.unsynced.set()
-            writer.room -= size
-            writer.next, writer.bookmark = number + 1, bookmark or writer.bookmark
+            if bookmark:
+                size = size if source in writer.bookmarks else needed
+                writer.bookmarks[source] = place
+            writer.room, writer.next = writer.room - size, number + 1
             pending.append(frame)
             return number
 
@@ -212,12 +218,16 @@ class Spool:
         return done
 
     def _sync_groups(self) -> None:
-        with suppress(Failure):  # `error` has it
+        try:
             while not self._closing:
                 self._writer.unsynced.wait()
                 time.sleep(GROUP_SECONDS)
                 self._writer.unsynced.clear()
                 self.sync(self.last)
+        except Failure:  # stopped already, or closed
+            pass
+        except Exception as error:  # noqa: BLE001 - callers must not go on without syncs
+            self.stop(error)
 
     @property
     def last(self) -> int:
@@ -338,12 +348,12 @@ class Spool:
                 bookmarks=durable.bookmarks,
             )
             saved = self._reader.settled(saved, exact) if routine else saved
-        done = self._done_segments(saved, durable.end[0]) if routine else []
+        done = self._done_segments(saved) if routine else []
         # Both files, or the loss of one would make the deleted segments look like damage.
         for _ in range(2 if done or exact else saved != before):
             if self._attempt(lambda: self._save(saved)):
                 self._end = durable.end
-        # Also if there was no space for the checkpoint or the keys: this is what frees some.
+        # Also if there was no space for the checkpoint: this is what frees some.
         if done and (not writer.error or writer.checkpoint.waiting == saved.waiting):
             self._attempt(lambda: self._delete(done, saved.damaged))
 
@@ -373,10 +383,11 @@ class Spool:
                 self._reader.refused.remove(number)
                 del self._refused[number]
 
-    def _done_segments(self, saved: checkpoint.Checkpoint, active: int) -> list[tuple[int, int]]:
-        """Return the first and last number of each sealed segment in which nothing waits."""
-        firsts = [first for first in list(self._writer.sizes) if first < active]
-        spans = zip(firsts, [first - 1 for first in (*firsts[1:], active)], strict=False)
+    def _done_segments(self, saved: checkpoint.Checkpoint) -> list[tuple[int, int]]:
+        """Return the first and last number of each segment in which no record or key waits."""
+        tail = saved.tail[0]
+        firsts = [first for first in list(self._writer.sizes) if first < tail]
+        spans = zip(firsts, [first - 1 for first in (*firsts[1:], tail)], strict=False)
         waiting, read = saved.waiting, self._reader.next
         return [span for span in spans if span[1] < read and not Ranges([span]) & waiting]
 
@@ -410,6 +421,15 @@ class Spool:
         os.close(self._handle)
         self._handle = -1
         return self.error
+
+
+def _encoded(source: str, place: str) -> tuple[bytes, bytes]:
+    pair = source.encode(errors="surrogatepass"), place.encode(errors="surrogatepass")
+    if len(pair[0]) > BOOKMARK_BYTES or len(pair[1]) > BOOKMARK_BYTES:
+        raise UserError(
+            "bookmark", f"its source and its place may have {BOOKMARK_BYTES} bytes each"
+        )
+    return pair
 
 
 def _digest(parts: Iterable[bytes]) -> bytes:

@@ -18,7 +18,7 @@ from standfast.errors import Failure
 from standfast.ranges import Ranges
 from standfast.spool import frames
 from standfast.spool.checkpoint import write
-from standfast.spool.frames import CHECK, COMMIT, HEAD, SYNCED, body, checksummed
+from standfast.spool.frames import BOOKMARK, CHECK, COMMIT, HEAD, SYNCED, body, checksummed
 from standfast.spool.recovery import bookmarked
 from standfast.textfile import sync_folder
 
@@ -30,6 +30,9 @@ if TYPE_CHECKING:
 SEGMENT_BYTES = 16 * 2**20  # or an eighth of the spool, if that is less
 ALLOCATED_BYTES = 2**20  # at a time
 SLACK = 512  # bytes beyond the records, for the frames that end their group
+LEFT_FREE = 2**19  # bytes of the disk, for the keys' index and for records that are set aside
+BOOKMARK_BYTES = 200  # of a source, and of a place
+BOOKMARK_ROOM = HEAD.size + 2 * BOOKMARK_BYTES  # is held for each source of a pending group
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 
 
@@ -59,7 +62,7 @@ class Writer:
         self.changed = threading.Condition(self.lock)  # a sync has ended, or room was freed
         self.unsynced = threading.Event()  # set by the first record of a group
         self.pending: list[bytes] = []  # frames, without their checksums
-        self.bookmark: tuple[str, str] | None = None  # of the last pending record
+        self.bookmarks: dict[bytes, bytes] = {}  # of the pending records, by source
         self.room = 0  # allocated bytes that are free for records
         self._file: int | None = None
         self._segment = self._offset = 0
@@ -87,7 +90,7 @@ class Writer:
             needed = size - self.room
             free = most - sum(self.sizes.values()) - frames.PAGE  # for the next segment's start
             if needed <= free:
-                self._allocate(max(needed, min(free, limit // 4, ALLOCATED_BYTES)))
+                self._allocate(needed, min(free, limit // 4, ALLOCATED_BYTES))
                 return
             why = f"is full ({most} bytes): wait for the cluster, or give the spool more bytes"
         except OSError as error:
@@ -99,8 +102,13 @@ class Writer:
             self.seal()  # so that it is deleted once it is acknowledged
         raise SpoolFull(str(self._folder), why)
 
-    def _allocate(self, size: int) -> None:
+    def _allocate(self, needed: int, wanted: int) -> None:
         assert self._file is not None
+        disk = os.fstatvfs(self._file)
+        free = disk.f_bavail * disk.f_frsize - LEFT_FREE if disk.f_blocks else needed + wanted
+        if needed > free:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        size = max(needed, min(wanted, free))
         os.posix_fallocate(self._file, self.sizes[self._segment], size)
         self.sizes[self._segment] += size
         self.room += size
@@ -143,7 +151,6 @@ class Writer:
         with self.lock:
             while self.durable.last < number:
                 if not self._syncing:
-                    self.check()
                     self._commit(alone=False)
                 elif not self.changed.wait(deadline and deadline - time.monotonic()):
                     return False
@@ -151,20 +158,22 @@ class Writer:
 
     def _commit(self, alone: bool) -> None:
         """Write and sync the pending group. Unless `alone`, others may add records meanwhile."""
+        self.check()  # a group after a failed one would make that one count as spooled
         assert self._file is not None
         last, bookmarks = self.next - 1, self.durable.bookmarks
-        source = place = None
-        if bookmark := self.bookmark:
-            bookmarks = bookmarked(bookmarks, *bookmark)
-            source, place = (text.encode() for text in bookmark)
-        commit = body(COMMIT, last, 0, 0, source, place)
-        pending, self.pending, self.bookmark, self._syncing = self.pending, [], None, True
-        self.room -= CHECK.size + len(commit) + HEAD.size
+        pending, places = self.pending, self.bookmarks
+        ending = [body(BOOKMARK, last, 0, 0, *pair) for pair in places.items()]
+        ending.append(body(COMMIT, last))
+        for source, place in places.items():
+            bookmarks = bookmarked(bookmarks, source, place)
+        self.pending, self.bookmarks, self._syncing = [], {}, True
+        self.room += len(places) * BOOKMARK_ROOM - sum(CHECK.size + len(frame) for frame in ending)
+        self.room -= HEAD.size  # the SYNCED frame
         failure: BaseException | None = None
         if not alone:
             self.lock.release()
         try:
-            group = checksummed(self.salt, [*pending, commit])
+            group = checksummed(self.salt, [*pending, *ending])
             write(self._file, group, self._offset)
             os.fdatasync(self._file)
             # Needs no sync: where it survives, it tells damage in the group from a torn write.
@@ -183,7 +192,7 @@ class Writer:
                 self._offset += len(group) + HEAD.size
                 self.durable = Durable(last, (self._segment, self._offset), bookmarks)
             elif isinstance(failure, InterruptedError):
-                self.pending[:0], self.bookmark = pending, self.bookmark or bookmark
+                self.pending[:0], self.bookmarks = pending, places | self.bookmarks
             else:
                 self.fail(failure)
             self.changed.notify_all()

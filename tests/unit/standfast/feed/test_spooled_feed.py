@@ -138,6 +138,7 @@ def test_a_failed_sync_stops_the_feed_and_nothing_of_it_is_sent(broker, tmp_path
         with pytest.raises(Failure, match="Input/output error"):
             failing.send_batch([(None, b"in doubt", None, ())])
             failing.wait_acknowledged(timeout=20)
+    assert not read_state(tmp_path).in_use
     assert log(broker) == [(1, b"good")]
 
 
@@ -178,6 +179,22 @@ def test_a_batch_is_spooled_once_under_its_key(broker, tmp_path):
         with pytest.raises(RecordRefused, match="event time"):
             second.send_batch([batch[0], (None, b"v", 2**63, ())])
     assert log(broker) == [(1, b"a"), (2, None)]
+
+
+def test_without_a_spool_no_send_waits_for_room_that_cannot_come(broker, down):
+    def send(_):
+        with pytest.raises(UserError, match="another thread") as refused:
+            plain.send(None, b"v")
+        seen.append(refused)
+
+    seen = []
+    with feed(broker, None) as plain:
+        plain.send(None, b"v", on_acknowledged=send)
+    assert seen
+    full = feed(down, None, settings=SETTINGS | {"queue.buffering.max.messages": "1"})
+    full.send(None, b"v"), full.close(0)
+    with pytest.raises(Failure, match="stopped before record 2"):
+        full.send(None, b"v")
 
 
 def test_wrong_use_is_refused(broker, tmp_path):

@@ -6,6 +6,7 @@ import shutil
 import sqlite3
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, settings
@@ -13,7 +14,7 @@ from hypothesis import strategies as st
 
 from standfast.errors import Failure, UserError
 from standfast.ranges import Ranges
-from standfast.spool import aside, checkpoint, frames, keys, reader, recovery
+from standfast.spool import aside, checkpoint, frames, keys, reader, recovery, writer
 from standfast.spool import spool as spools
 from standfast.spool.spool import Spool
 from standfast.spool.state import read_state
@@ -341,6 +342,49 @@ def test_a_failed_sync_is_not_tried_again_and_a_restart_rewrites_its_group(tmp_p
     written, write = [], os.pwrite
     monkeypatch.setattr(os, "pwrite", lambda *of: written.append(of[1]) or write(*of))
     assert taken(opened(tmp_path)) == [1, 2] and value(2) in b"".join(written)
+
+
+def test_no_group_is_written_after_a_failed_one(tmp_path, monkeypatch):
+    def fail(_):
+        monkeypatch.undo()
+        spool.append(None, value(3), None)
+        raise ENOSPC
+
+    spool = fill(opened(tmp_path), 1)
+    monkeypatch.setattr(os, "fdatasync", fail)
+    with pytest.raises(Failure):
+        fill(spool, 1)
+    assert spool.close() and spool.last_spooled == 1
+
+
+def test_a_group_keeps_the_bookmark_of_each_source(tmp_path):
+    spool, places = opened(tmp_path), {"a": "2", "caf\udce9": "1", "": ""}
+    for bookmark in [("a", "1"), *places.items()]:
+        spool.append(None, b"v", None, bookmark=bookmark)
+    with pytest.raises(UserError, match="200 bytes"):
+        spool.append(None, b"v", None, bookmark=("a", "3" * 201))
+    spool.sync(spool.last), kill(spool)
+    assert spool.bookmarks == opened(tmp_path).bookmarks == places
+
+
+def test_a_nearly_full_disk_is_used_up_to_a_margin(tmp_path, monkeypatch):
+    def disk(_):
+        free = writer.LEFT_FREE + 5000 - read_state(tmp_path).bytes
+        return SimpleNamespace(f_bavail=free, f_frsize=1, f_blocks=1)
+
+    spool = opened(tmp_path, 2**30)
+    monkeypatch.setattr(os, "fstatvfs", disk)
+    with pytest.raises(SpoolFull, match="disk is full"):
+        fill(spool, 30)
+    assert spool.last > 10
+
+
+def test_a_segment_stays_while_its_keys_cannot_be_indexed(tmp_path, monkeypatch):
+    spool = opened(tmp_path)
+    spool.sync(spool.append_batch(batch(1, 1), "k").last)
+    monkeypatch.setattr(spool._keys, "index", raises(ENOSPC))
+    drain(spool), spool.close()
+    assert opened(tmp_path).append_batch(batch(1, 1), "k").repeated
 
 
 def test_a_retry_waits_for_the_first_sync_and_later_records_share_one(tmp_path, monkeypatch):

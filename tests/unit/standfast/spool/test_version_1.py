@@ -14,36 +14,37 @@ from standfast.spool.state import read_state
 AT = 1714521600000
 FILES = {
     "00000000000000000001.spool": (
-        b'standfast-spool 7a94e574 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 1504'
-        b'973314, "max_bytes": 65536, "generation": 2, "next": 1, "spooled": [], "acknowledged'
-        b'": [], "set_aside": [], "damaged": [], "head": [0, 0, 0], "tail": [1, 0], "bookmarks'
-        b'": {}}\n'
+        b'standfast-spool 48e206d5 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 7605'
+        b'4010, "max_bytes": 65536, "generation": 2, "next": 1, "spooled": [], "acknowledged":'
+        b' [], "set_aside": [], "damaged": [], "head": [0, 0, 0], "tail": [1, 0], "bookmarks":'
+        b' {}}\n'
     ) + bytes.fromhex(
-        "e4164dc7f59c04000000000000000000000000000000000000000000000000ffffffffffffffff00000000"
-        "81bf3b07f59c010100000000000000007073318f010000007073318f010000040000000400000000000000"
-        "41434d4573656e749f7e0408f59c010200000000000000007073318f010000070000000000000004000000"
-        "050000001300000041434d4577616974730100000001000000683101000000ffffffff6e50d0ef02f59c03"
-        "020000000000000000000000000000000000000000000000ffffffffffffffff000000008fb9dd36f59c04"
-        "020000000000000000000000000000000000000000000000ffffffffffffffff00000000772fcfe8f59c01"
-        "0300000000000000007073318f010000007073318f010000ffffffffffffffff00000000aa09fbbcf59c01"
-        "0400000000000000007073318f010000007073318f0100000000000005000000000000006b657965643158"
-        "dc1df59c020400000000000000007073318f0100000000000000000000100000001800000000000000dfc1"
-        "64b129ef6f11861bd2062345a12b040000000000000023c8f0783ce433b29c801f40fd2310b62f9a5abbf5"
-        "9c03040000000000000000000000000000000000000000000000060000000400000000000000736f757263"
-        "6533203939734e1dfff59c04040000000000000000000000000000000000000000000000ffffffffffffff"
+        "2e96b1b3f59c04000000000000000000000000000000000000000000000000ffffffffffffffff00000000"
+        "e191490af59c010100000000000000007073318f010000007073318f010000040000000400000000000000"
+        "41434d4573656e74d9b2fb4bf59c010200000000000000007073318f010000070000000000000004000000"
+        "050000001300000041434d4577616974730100000001000000683101000000ffffffff6e9a501376f59c03"
+        "020000000000000000000000000000000000000000000000ffffffffffffffff0000000045392142f59c04"
+        "020000000000000000000000000000000000000000000000ffffffffffffffff00000000bdaf339cf59c01"
+        "0300000000000000007073318f010000007073318f010000ffffffffffffffff00000000ad798a05f59c01"
+        "0400000000000000007073318f010000007073318f0100000000000005000000000000006b65796564401c"
+        "696ff59c020400000000000000007073318f0100000000000000000000100000001800000000000000dfc1"
+        "64b129ef6f11861bd2062345a12b040000000000000023c8f0783ce433b29c801f40fd2310b62acc16aef5"
+        "9c05040000000000000000000000000000000000000000000000060000000400000000000000736f757263"
+        "653320393966a7d3bff59c03040000000000000000000000000000000000000000000000ffffffffffffff"
+        "ff00000000b9cee18bf59c04040000000000000000000000000000000000000000000000ffffffffffffff"
         "ff00000000"
     ),
     "state.0": (
-        b'standfast-spool c6eae860 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 1504'
-        b'973314, "max_bytes": 65536, "generation": 4, "next": 3, "spooled": [[1, 2]], "acknow'
-        b'ledged": [[1, 1]], "set_aside": [], "damaged": [], "head": [1, 1, 259], "tail": [1, '
-        b'510], "bookmarks": {}}\n'
+        b'standfast-spool 65bc3fba 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 7605'
+        b'4010, "max_bytes": 65536, "generation": 4, "next": 3, "spooled": [[1, 2]], "acknowle'
+        b'dged": [[1, 1]], "set_aside": [], "damaged": [], "head": [1, 1, 257], "tail": [1, 50'
+        b'8], "bookmarks": {}}\n'
     ),
     "state.1": (
-        b'standfast-spool b4388cfa 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 1504'
-        b'973314, "max_bytes": 65536, "generation": 5, "next": 3, "spooled": [[1, 2]], "acknow'
-        b'ledged": [[1, 1]], "set_aside": [], "damaged": [], "head": [1, 1, 259], "tail": [1, '
-        b'510], "bookmarks": {}}\n'
+        b'standfast-spool 176e5b20 1 {"feed": "feed-5f3a9c01", "topic": "trades", "salt": 7605'
+        b'4010, "max_bytes": 65536, "generation": 5, "next": 3, "spooled": [[1, 2]], "acknowle'
+        b'dged": [[1, 1]], "set_aside": [], "damaged": [], "head": [1, 1, 257], "tail": [1, 50'
+        b'8], "bookmarks": {}}\n'
     ),
 }  # fmt: skip
 INDEX = """
