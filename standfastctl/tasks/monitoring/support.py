@@ -12,14 +12,13 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-import yaml
-
 from standfast.page import draw
 from standfast.page.sight import Sight
 from standfast.timeline.events import merged
 from standfastctl import connect
 from standfastctl.cluster.files.layout import ALERTS, GUARDED, ROLLS, SETS
 from standfastctl.cluster.files.templating import as_yaml
+from standfastctl.cluster.inventory import strict_yaml
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.paths import PROJECT
@@ -104,7 +103,7 @@ def texts(cluster: Cluster, since: float, secrets: set[str]) -> dict[str, str]:
         print(f"standfast: {line}", file=sys.stderr)
     about = [f"{cluster.name}, {lock.revision()}, by {lock.me()}", seen["headline"]]
     lines = timeline.lines(cluster, merged(sight.events))
-    inventory = yaml.safe_load(cluster.path.read_text("utf-8"))  # a comment may hold anything
+    inventory = strict_yaml.read(cluster.path)  # a comment may hold anything
     return {
         "README.txt": redact.redacted("\n".join([*about, *unread, ABOUT]), secrets),
         "page.html": draw.page(gather.config(cluster), sight),
