@@ -64,7 +64,7 @@ standfastctl/connect/inventory.py:
   tests: [connect/test_inventory]
   without:
     - why: A machine that answers is not left out.
-      text: (there := ssh.answer(found, found.without))
+      text: (there := ssh.answer(found, off))
       becomes: (there := [])
 
 standfastctl/tasks/roll/roll.py:
