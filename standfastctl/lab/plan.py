@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import yaml
-
+from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.problems import InventoryError
 from standfastctl.cluster.sizes import parse_size
 from standfastctl.lab.shell import Usage
 from standfastctl.paths import PROJECT
@@ -106,18 +106,9 @@ def load(path: str | Path) -> Plan:
     """Read the lab out of an inventory; LabError names the first key that is wrong."""
     source = str(path)
     try:
-        inventory = yaml.safe_load(Path(path).read_text())
-    except FileNotFoundError:
-        raise Usage(source, "no such file: name an inventory that exists") from None
-    except (OSError, UnicodeDecodeError) as error:
-        raise Usage(source, f"cannot be read: {error}") from None
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        where = f"line {mark.line + 1}" if mark else "somewhere"
-        problem = getattr(error, "problem", None) or "no valid YAML"
-        raise Usage(source, f"is not YAML ({where}: {problem})") from None
-    if not isinstance(inventory, dict):
-        raise Usage(source, "must be a YAML mapping, with `lab:` and `hosts:`")
+        inventory = strict_yaml.read(Path(path))
+    except InventoryError as error:
+        raise Usage(source, str(error.problems[0])) from None
     return _plan(inventory, source)
 
 

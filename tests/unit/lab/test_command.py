@@ -34,7 +34,7 @@ def inventory(tmp_path: Path) -> str:
 @pytest.mark.parametrize(
     ("arguments", "code", "message"),
     [
-        (["status"], 2, "none.yml: no such file: name an inventory that exists"),
+        (["status"], 2, "none.yml: no such file; name an inventory that exists"),
         (["--inventory", "THE LAB", "boot", "kafka9"], 2, "kafka9: is no host of the lab"),
         (["--inventory", "THE LAB", "kill", "one", "kafka9"], 2, "kafka9: is no host of the lab"),
         (["--inventory", "THE LAB", "ssh", "kafka9"], 2, "kafka9: is no host of the lab"),

@@ -20,12 +20,12 @@ def load(tmp_path: Path, text: str) -> plans.Plan:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("- a list", "must be a YAML mapping, with `lab:` and `hosts:`"),
-        ("lab: [", "is not YAML (line 1:"),
+        ("- a list", "must be a mapping"),
+        ("lab: [", "line 1, column 7: is not YAML"),
         (HOSTS, "has no `lab:`, so its hosts are not a lab's and are left alone"),
         ("lab: two-words\n" + HOSTS, "lab: must be 1 to 12 lower-case letters and digits"),
         ("lab: averyverylongname\n" + HOSTS, "lab: must be 1 to 12 lower-case letters"),
-        ("lab: yes\n" + HOSTS, "lab: must be 1 to 12 lower-case letters and digits, is True"),
+        ("lab: true\n" + HOSTS, "lab: must be 1 to 12 lower-case letters and digits, is True"),
         ("lab: t\n", "hosts: names no host"),
         ("lab: t\nhosts: [one]", "hosts: must be a mapping of hosts"),
         ("lab: t\nhosts: {one: }", "hosts.one: must be a mapping with an `address:`"),
