@@ -241,7 +241,9 @@ def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever
         target = CONSUMER_HANGS if name.startswith("consumer-") else SERVER_HANGS
         what = f"SIGSTOP of {name.removesuffix('.service')} on {host}: its restart begins"
         figure(what, took[host], target)
-    figure("a broker hangs: acknowledgements paused", stream.faults[-1].acknowledged.worst)
+    figure(
+        "a broker and a voter hang: acknowledgements paused", stream.faults[-1].acknowledged.worst
+    )
 
 
 @contextmanager
