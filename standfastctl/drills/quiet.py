@@ -14,6 +14,7 @@ from pathlib import Path
 import yaml
 
 from standfastctl import connect
+from standfastctl.cluster.inventory import strict_yaml
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import monitor
 from standfastctl.drills.deploys import deploy
@@ -50,7 +51,7 @@ def main() -> int:
 
 def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[str]:
     """Deploy and roll other heap sizes in and out for `seconds`. Returns what was wrong."""
-    tree = yaml.safe_load(cluster.path.read_text())
+    tree = strict_yaml.read(cluster.path)
     tree["kafka"]["heap"], tree["zookeeper"]["heap"] = "400M", "100M"
     (changed := folder / "changed.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
     began = time.time()
