@@ -26,6 +26,7 @@ SUMMARY = re.compile(
     r"(\d+) records sent, ([\d.]+) records/sec.* (\d+) ms 50th.* (\d+) ms 99th, (\d+) ms 99.9th"
 )
 KEYS = [b"%04d" % number for number in range(1000)]
+UNTIMED = 100  # records that open the connection to each partition's leader first
 
 
 class PerfTest:
@@ -91,20 +92,21 @@ def feed(
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     given = {**clients.default_settings("producer"), **settings}
-    began = time.monotonic()
+    began, first = time.monotonic(), min(UNTIMED, records - 1)
     with Feed(
         to.as_application(), topic, settings=given, drain=LONG,
         ledger=None if spool else folder / "ledger", spool=folder if spool else None,
         stop=lambda: time.monotonic() > began + LONG,
     ) as sender:  # fmt: skip
-        sender.send(KEYS[0], value)  # the library takes up to a second to begin
-        wait_until(lambda: sender.acknowledged, LONG, "the first acknowledgement", every=0.01)
+        for key in KEYS[:first]:
+            sender.send(key, value)
+        sender.wait_acknowledged(timeout=LONG)
         began, cpu = time.monotonic(), time.process_time()
-        for number in range(1, records):
+        for number in range(first, records):
             sender.send(KEYS[number % 1000], value)
     if sender.acknowledged != records:
         raise Ended(f"{topic}: the brokers took {sender.acknowledged} of {records} records")
-    return _figures(records, began, cpu)
+    return _figures(records - first, began, cpu)
 
 
 def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
@@ -115,12 +117,14 @@ def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
     headers = [(name, b"1" * 11) for name in (FEED_HEADER, SEQUENCE_HEADER, EVENT_TIME_HEADER)]
     producer = clients.producer(
         clients.default_settings("producer"), to.as_application(),
-        queue_buffering_max_messages=records, on_delivery=lambda error, _: errors.append(error),
+        queue_buffering_max_messages=UNTIMED + records,
+        on_delivery=lambda error, _: errors.append(error),
     )  # fmt: skip
-    producer.produce(topic, value)
+    for key in KEYS[:UNTIMED]:
+        producer.produce(topic, value, key)
     producer.flush(LONG)
     began, cpu = time.monotonic(), time.process_time()
-    for number in range(1, records):
+    for number in range(records):
         producer.produce(topic, value, KEYS[number % 1000], headers=headers)
         if number % 1000 == 0:
             producer.poll(0)
