@@ -1,6 +1,6 @@
 # What keeps the feed from misreading a file.
 
-consumers/standfast/feed/source_text.py:
+consumers/standfast/feed/sources/decoding.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: A gzip file's checksum is tested before any row is sent.
@@ -13,7 +13,7 @@ consumers/standfast/feed/source_text.py:
       text: if len(line) > LONG and
       becomes: if False and
 
-consumers/standfast/feed/source_header.py:
+consumers/standfast/feed/sources/header.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: Rows above a wider header are not dropped as a title.
@@ -23,14 +23,14 @@ consumers/standfast/feed/source_header.py:
       text: if JSON.match(self.lines[first.line - 1])
       becomes: if False
 
-consumers/standfast/feed/source_csv.py:
+consumers/standfast/feed/sources/from_csv.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: A value under an empty name is not dropped.
       text: if len(unnamed) > 1 and
       becomes: if False and
 
-consumers/standfast/feed/source_json.py:
+consumers/standfast/feed/sources/from_json.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: NaN is not sent as JSON.
@@ -40,21 +40,21 @@ consumers/standfast/feed/source_json.py:
       text: if depth or arrays
       becomes: if False
 
-consumers/standfast/feed/source_times.py:
+consumers/standfast/feed/sources/times.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: An implausible date is no event time.
       text: if EARLIEST <= found < LATEST and abs(found) >= DAY
       becomes: if True
 
-consumers/standfast/feed/source_options.py:
+consumers/standfast/feed/sources/options.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: A ledger without checksums keeps the header that it began with.
       text: how = replace(how, header_line=line, delimiter=delimiter, documents=False)
       becomes: pass
 
-consumers/standfast/feed/sources.py:
+consumers/standfast/feed/sources/rows.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: A resumed feed sends the values that its earlier release would have.

@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import Failure, StandfastError, UserError
-from standfast.feed import Feed, RecordRefused, source_options
+from standfast.feed import Feed, RecordRefused
 from standfast.feed.bookmarks import Bookmarks
 from standfast.feed.figures import published
 from standfast.feed.progress import Progress
-from standfast.feed.source_options import BadRows
+from standfast.feed.sources import options
+from standfast.feed.sources.options import BadRows
 from standfast.feed.spool_command import WAITING, drained
 from standfast.supervision import Stop
 
@@ -41,7 +42,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast feed`."""
     parser.add_argument("--bootstrap", required=True, metavar="HOST:PORT,…")
     parser.add_argument("--topic", required=True)
-    source_options.add_arguments(parser)
+    options.add_arguments(parser)
     parser.add_argument("--rate", type=float, default=0.0, help="records a second (default: all)")
     parser.add_argument("--seconds", type=float, help="stop after so long")
     parser.add_argument("--ledger", type=Path, help="keep here what was acknowledged")
@@ -72,7 +73,7 @@ def run(args: argparse.Namespace) -> int:
             raise UserError(f"--{name}", f"must be 0 or more, is {getattr(args, name)}")
     stop = Stop().install()
     with ExitStack() as stack:
-        source = stack.enter_context(source_options.opened(args))
+        source = stack.enter_context(options.opened(args))
         if args.spool is not None and not args.spool.exists():
             with suppress(Failure):  # it starts without brokers, but not with a mistyped topic
                 clients.find_topic(args.bootstrap.split(","), args.topic, seconds=ASK_SECONDS)

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import NoReturn
 
 from standfast.errors import UserError
-from standfast.feed.source_times import strict_ms
+from standfast.feed.sources.times import strict_ms
 
 MAX_RECORDS = 10_000
 MAX_HEADERS = 100

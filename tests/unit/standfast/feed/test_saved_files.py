@@ -12,8 +12,9 @@ from types import SimpleNamespace
 import pytest
 
 from standfast.errors import Failure, UserError
-from standfast.feed import source_options, source_text
 from standfast.feed.ledger import checksum, read_ledger
+from standfast.feed.sources import decoding
+from standfast.feed.sources.options import BadRows, add_arguments, opened
 
 CLEAN = "symbol,price\nACME,12.50\nMÜLL,7.05\n"
 VALUES = ['{"symbol": "ACME", "price": "12.50"}', '{"symbol": "MÜLL", "price": "7.05"}']
@@ -30,7 +31,7 @@ def in_a_folder(tmp_path, monkeypatch):
 
 def arguments(*words, ledger=None):
     parser = argparse.ArgumentParser()
-    source_options.add_arguments(parser)
+    add_arguments(parser)
     return parser.parse_args(words, argparse.Namespace(resume=bool(ledger), ledger=ledger))
 
 
@@ -40,7 +41,7 @@ def encoded(content):
 
 def read(content, *options, kind="--csv", ledger=None):
     Path("in").write_bytes(encoded(content))
-    with source_options.opened(arguments(kind, "in", *options, ledger=ledger)) as source:
+    with opened(arguments(kind, "in", *options, ledger=ledger)) as source:
         return list(source.rows(ledger and read_ledger(ledger), bool))
 
 
@@ -62,7 +63,7 @@ class Pipe(io.BufferedIOBase):
 
 def piped(monkeypatch, pieces, *options, kind="--csv", stays_open=False):
     monkeypatch.setattr("sys.stdin", SimpleNamespace(buffer=Pipe(pieces, stays_open)))
-    with source_options.opened(arguments(kind, "-", *options)) as source:
+    with opened(arguments(kind, "-", *options)) as source:
         yield from source.rows(None, bool)
 
 
@@ -159,7 +160,7 @@ def test_an_unclear_file_is_refused_with_the_remedy(content, options, message):
 @pytest.mark.parametrize("damage", [lambda z: z[:-12], lambda z: z[:-8] + bytes(4) + z[-4:]])
 def test_a_damaged_gzip_file_is_refused_before_its_first_row(damage, tmp_path):
     (tmp_path / "in").write_bytes(damage(gzip.compress(CLEAN.encode() + b"A,1\n" * 50_000)))
-    with pytest.raises(Failure, match="gzip"), source_options.opened(arguments("--csv", "in")):
+    with pytest.raises(Failure, match="gzip"), opened(arguments("--csv", "in")):
         pass
 
 
@@ -343,7 +344,7 @@ def test_nan_is_a_bad_row():
 
 
 def test_bad_rows_are_listed_by_the_files_own_lines():
-    bad = source_options.BadRows()
+    bad = BadRows()
     for row in read(b'Trades\n\na,b\n1,2\n\xdc,3\n"4\n5"\n6,7\n'):
         if row.problem:
             bad.add(row)
@@ -362,7 +363,7 @@ def test_bad_rows_are_listed_by_the_files_own_lines():
 )
 def test_a_record_of_too_many_values_is_refused_unparsed(kind, content, message, monkeypatch):
     for name, limit in (("CHUNK", 64), ("LONG", 4000), ("VALUES", 100)):
-        monkeypatch.setattr(source_text, name, limit)
+        monkeypatch.setattr(decoding, name, limit)
     with pytest.raises(UserError, match=message):
         read(content, kind=kind)
     assert len(read(json.dumps({"a": "x" * 5000}), kind="--json")[0].value) > 5000

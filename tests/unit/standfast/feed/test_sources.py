@@ -9,18 +9,19 @@ from pathlib import Path
 import pytest
 
 from standfast.errors import UserError
-from standfast.feed import source_csv, source_json, source_text, sources
+from standfast.feed import sources
 from standfast.feed.ledger import BLOCK, Ledger, checksum, read_ledger
+from standfast.feed.sources import decoding
 from standfast.feed.trades import trade
 from standfast.ranges import Ranges
 
 
 def csv(text: bytes, key: str | None = None, event_time: str | None = None) -> list[sources.Row]:
-    return list(source_csv.rows(io.BytesIO(text), "in.csv", sources.Reading(key, event_time)))
+    return list(sources.csv_rows(io.BytesIO(text), "in.csv", key, event_time))
 
 
 def lines(text: bytes, key: str | None = None, event_time: str | None = None) -> list[sources.Row]:
-    return list(source_json.rows(io.BytesIO(text), "in.json", sources.Reading(key, event_time)))
+    return list(sources.json_rows(io.BytesIO(text), "in.json", key, event_time))
 
 
 def test_a_csv_row_becomes_a_json_object_with_its_key_and_time() -> None:
@@ -77,7 +78,7 @@ def test_a_json_line_is_sent_as_it_is() -> None:
 
 def test_a_column_that_is_not_there_is_refused_before_anything_is_sent() -> None:
     with pytest.raises(UserError, match=r"in\.csv: has no column 'id'; it has a, b"):
-        source_csv.rows(io.BytesIO(b"a,b\n1,2\n"), "in.csv", sources.Reading("id"))
+        sources.csv_rows(io.BytesIO(b"a,b\n1,2\n"), "in.csv", "id", None)
 
 
 def test_the_same_seed_makes_the_same_trades() -> None:
@@ -124,9 +125,9 @@ def test_a_quote_that_nobody_closes_names_the_lines_that_it_took() -> None:
 def test_a_line_without_end_is_refused_before_it_fills_the_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(source_text, "LONGEST", 1 << 20)
+    monkeypatch.setattr(decoding, "LONGEST", 1 << 20)
     with Path("/dev/zero").open("rb") as endless, pytest.raises(UserError, match="over 1 MB"):
-        next(source_json.rows(endless, "/dev/zero", sources.Reading()))
+        next(sources.json_rows(endless, "/dev/zero", None, None))
 
 
 def test_a_closed_standard_input_is_said(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""What the feed command sends: rows of a CSV or JSON-lines file, or made-up trades.
+"""A row of any source, and which rows a ledger lacks.
 
 A row's number is that of its first line, and becomes the record's sequence number: the same row has
 the same number whenever the source is read again, whatever became of earlier rows.
@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from standfast.errors import UserError
-from standfast.feed import source_times
 from standfast.feed.ledger import BLOCK, checksum
+from standfast.feed.sources import times
 from standfast.feed.trades import trade
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ class Reading:
 
     def unix_ms(self, value: object) -> int:
         """Read an event time. Raises ValueError."""
-        return source_times.unix_ms(value, self.time_format)
+        return times.unix_ms(value, self.time_format)
 
 
 @dataclass(slots=True)

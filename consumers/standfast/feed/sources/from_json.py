@@ -8,14 +8,14 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from standfast.errors import UserError
-from standfast.feed import source_text
-from standfast.feed.sources import Row, matching, reason
+from standfast.feed.sources import decoding
+from standfast.feed.sources.rows import Row, matching, reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from io import BufferedIOBase
 
-    from standfast.feed.sources import Reading
+    from standfast.feed.sources.rows import Reading
 
 # A first line that opens an array of objects, or an indented object.
 DOCUMENT = re.compile(r'\s*(\[\s*([{\]]|$)|\{\s*("[^"]*"\s*:\s*[\[{]\s*)?$)')
@@ -26,7 +26,7 @@ BLANKS = " \t\r\n"
 
 def rows(file: BufferedIOBase, name: str, how: Reading) -> Iterator[Row]:
     """Yield each object with its text unchanged. Its number is its line's, or else its count."""
-    lines = enumerate(chain.from_iterable(source_text.batches(file, name, how.encoding)), start=1)
+    lines = enumerate(chain.from_iterable(decoding.batches(file, name, how.encoding)), start=1)
     first = next((numbered for numbered in lines if not numbered[1].isspace()), None)
     if first is None:
         return
@@ -118,8 +118,8 @@ def _objects(lines: Iterator[tuple[int, str]], name: str) -> Iterator[tuple[int,
         if depth:
             parts.append(line[start:])
             length += len(parts[-1]) + 1
-            if length > source_text.LONG:
-                what = f"begins an object of over {source_text.LONG >> 20} MB"
+            if length > decoding.LONG:
+                what = f"begins an object of over {decoding.LONG >> 20} MB"
                 raise UserError(f"{name}:{first}", f"{what}: write one record on each line")
     if depth or arrays:
         raise UserError(f"{name}:{number}", "its brackets do not match: get a complete copy")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from standfast.errors import UserError
-from standfast.feed.sources import matching, note
+from standfast.feed.sources.rows import matching, note
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

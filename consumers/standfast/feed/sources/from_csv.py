@@ -10,15 +10,15 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from standfast.errors import UserError
-from standfast.feed import source_text
-from standfast.feed.source_header import Head
-from standfast.feed.sources import Row, matching, reason
+from standfast.feed.sources import decoding
+from standfast.feed.sources.header import Head
+from standfast.feed.sources.rows import Row, matching, reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from io import BufferedIOBase
 
-    from standfast.feed.sources import Reading
+    from standfast.feed.sources.rows import Reading
 
 FIELD = 1 << 20  # characters of a cell at most: bounds a quote that is never closed
 RULE = re.compile("-+")  # sqlcmd underlines the header
@@ -38,7 +38,7 @@ class _Table:
     def __init__(self, file: BufferedIOBase, name: str, how: Reading) -> None:
         csv.field_size_limit(FIELD)
         self._name, self._how = name, how
-        batches = source_text.batches(file, name, how.encoding, how.delimiter)
+        batches = decoding.batches(file, name, how.encoding, how.delimiter)
         head = Head(batches, name, how.delimiter)
         wanted = [column for column in (how.key, how.event_time) if column is not None]
         self._line, delimiter = head.header(how.header_line, wanted)  # where the row begins
@@ -55,8 +55,8 @@ class _Table:
         for batch in batches:
             if line != self._line:
                 line, length = self._line, 0
-            elif length > source_text.LONG:
-                what = f"by its quotes this row has over {source_text.LONG >> 20} MB: check them"
+            elif length > decoding.LONG:
+                what = f"by its quotes this row has over {decoding.LONG >> 20} MB: check them"
                 raise UserError(f"{self._name}:{line}", what)
             length += sum(map(len, batch))
             yield batch

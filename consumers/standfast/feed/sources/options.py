@@ -10,8 +10,10 @@ from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from standfast.errors import UserError
-from standfast.feed import source_csv, source_json, source_times, sources
 from standfast.feed.ledger import read_head
+from standfast.feed.sources import from_csv, from_json, times
+from standfast.feed.sources.rows import Reading, beginning, generated, unsent
+from standfast.feed.sources.rows import opened as open_file
 from standfast.ranges import Gather
 
 if TYPE_CHECKING:
@@ -19,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from standfast.feed.ledger import Ledger
-    from standfast.feed.sources import Row
+    from standfast.feed.sources.rows import Row
 
 SHOWN = 20  # bad rows that are reported one by one
 
@@ -33,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seed", type=int, default=1, help="of the generator (default 1)")
     parser.add_argument("--key", metavar="COLUMN", help="its value is the record's key")
     parser.add_argument("--event-time", metavar="COLUMN", help="its value is the event time")
-    formats = f"{source_times.NAMES}, or a strptime pattern"
+    formats = f"{times.NAMES}, or a strptime pattern"
     parser.add_argument("--time-format", metavar="FORMAT", help=formats)
     parser.add_argument("--encoding", help="such as cp1252 (default: by its BOM, or UTF-8)")
     parser.add_argument("--delimiter", metavar="CHARACTER", help="or tab (default: detected)")
@@ -50,7 +52,7 @@ class Source:
 
     def rows(self, ledger: Ledger | None, stop: Callable[[], object]) -> Iterator[Row]:
         """Return the rows that `ledger` lacks. Raises UserError if it is another source's."""
-        rows = self._rows if ledger is None else sources.unsent(self._rows, ledger, self.name, stop)
+        rows = self._rows if ledger is None else unsent(self._rows, ledger, self.name, stop)
         return filterfalse(attrgetter("skipped"), rows)
 
 
@@ -63,21 +65,21 @@ def opened(args: argparse.Namespace) -> Iterator[Source]:
     how = _reading(args)
     if args.generate is not None:
         label = f"generator seed={args.seed}"
-        yield Source(label, label, sources.generated(args.seed, args.generate))
+        yield Source(label, label, generated(args.seed, args.generate))
         return
     path, label = args.csv or args.lines, "rows"
     if args.resume and args.ledger is not None and args.ledger.is_file():
         before = read_head(args.ledger)
         if before.version == 1:  # no checksum would notice that the rows are numbered otherwise
-            label = sources.beginning(path, before.source)
+            label = beginning(path, before.source)
             line, delimiter = how.header_line or 1, how.delimiter or ","
             how = replace(how, header_line=line, delimiter=delimiter, documents=False)
-    with sources.opened(path) as file:
-        read = source_csv.rows if args.csv else source_json.rows
+    with open_file(path) as file:
+        read = from_csv.rows if args.csv else from_json.rows
         yield Source(path, label, read(file, path, how))
 
 
-def _reading(args: argparse.Namespace) -> sources.Reading:
+def _reading(args: argparse.Namespace) -> Reading:
     """Check the options that say how to read. Raises UserError."""
     for option, value, needs, given in (
         ("--time-format", args.time_format, "--event-time", args.event_time),
@@ -93,13 +95,13 @@ def _reading(args: argparse.Namespace) -> sources.Reading:
     if args.header_line is not None and args.header_line < 1:
         raise UserError("--header-line", f"must be 1 or more, is {args.header_line}")
     if args.time_format is not None:
-        source_times.check_format(args.time_format)
+        times.check_format(args.time_format)
     try:
         "a".encode("utf-8" if args.encoding is None else args.encoding)
     except (LookupError, ValueError):
         what = f"must be a text encoding such as cp1252 or utf-16-le, is {args.encoding!r}"
         raise UserError("--encoding", what) from None
-    return sources.Reading(
+    return Reading(
         args.key, args.event_time, args.time_format, args.encoding, delimiter, args.header_line
     )
 
