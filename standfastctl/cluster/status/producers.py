@@ -106,8 +106,9 @@ def _spool(name: str, topic: str, spool: SpoolSeen, journal: str) -> Iterator[Ca
     what = f"{name}'s spool for {topic}"
     if spool.seconds > relay.OLD or spool.fill >= relay.FULL:
         records = f"{spool.waiting:,} {'record waits' if spool.waiting == 1 else 'records wait'}"
+        figures = f"the oldest for {spool.seconds:.0f} s; it is {spool.fill:.0%} full"
         yield Cause(
-            f"{what} is {spool.fill:.0%} full: {records}, the oldest for {spool.seconds:.0f} s",
+            f"{records} in {what}, {figures}",
             f"they are sent once the cluster takes writes; if their number then stays, {journal}",
         )
     if spool.set_aside or spool.damaged:
