@@ -57,12 +57,12 @@ def deploy(
     apart = {*cluster.monitors, *cluster.producers}
     others = [name for name in cluster.there(cluster.machines) if name not in apart]
     _run(cluster, only or others, voters, quiet, part)
-    if part is not Part.FILES and not voters:  # last: a relay needs its ACLs
-        down = silent_producers(cluster)
+    if part is Part.ALL and not voters:  # last: a relay needs its ACLs, and delays no recovery
+        down = _silent_producers(cluster)
         attempt([name for name in cluster.there(cluster.producers) if name not in down], "a relay")
 
 
-def silent_producers(cluster: Cluster) -> list[str]:
+def _silent_producers(cluster: Cluster) -> list[str]:
     """Return the producers that do not answer, and say that the task goes on without them."""
     names = cluster.there(cluster.producers)
     down = sorted(names.keys() - set(ssh.answer(cluster, names)))

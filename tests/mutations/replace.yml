@@ -25,7 +25,7 @@ standfastctl/cluster/replace/route.py:
       text: Route.ANEW if discard else
       becomes: Route.ANEW if True else
     - why: It does not while a host that is off may have the log.
-      text: if away := sorted(cluster.without)
+      text: if away := sorted(cluster.without - cluster.producers.keys())
       becomes: if away := []
     - why: A partition begins empty only with --discard.
       text: if lost and not discard

@@ -82,7 +82,7 @@ def route(
 
 def _anew(cluster: Cluster, names: Sequence[str], discard: bool) -> Route | Refused:
     """Decide where no machine that answers has a broker's data."""
-    if away := sorted(cluster.without):
+    if away := sorted(cluster.without - cluster.producers.keys()):
         why = f"no machine that answers has a broker's data, and {listed(away)} was not asked"
         return Refused(why, f"switch {listed(away)} on; if destroyed, replace that as well")
     why = (

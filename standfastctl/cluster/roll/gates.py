@@ -45,7 +45,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     mine = step.host if whole or step.service == "zookeeper" else None
     found += health.ensemble(cluster, seen.voters, but=mine)
     if harm := waits(cluster, seen.topics, step.host, step.service):
-        where = f"switch {listed(sorted(cluster.without))} on first"
+        where = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
         found.append(Finding(step.name, "a restart that harms nobody", harm, where))
     own = cluster.hosts.get(step.host) if whole or step.service == "kafka" else None
     found += brokers(cluster, seen, but=own)

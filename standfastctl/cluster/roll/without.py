@@ -45,7 +45,7 @@ def held_back(cluster: Cluster, topics: TopicsSeen, steps: Iterable[tuple[str, s
         if why := waits(cluster, topics, host, service):
             same.setdefault((service, why), []).append(host)
     names = {MACHINE: "a reboot", PACKAGES: "an upgrade of packages"}
-    first = f"switch {listed(sorted(cluster.without))} on first"
+    first = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
     return [
         f"{names.get(service, service)} on {listed(hosts)} has to wait: {why}; {first}"
         for (service, why), hosts in same.items()

@@ -37,7 +37,7 @@ from standfastctl.queries import ask
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit import refill
 from standfastctl.tasks.audit.screen import show
-from standfastctl.tasks.deploy import Part, deploy, silent_producers
+from standfastctl.tasks.deploy import Part, deploy
 from standfastctl.tasks.lock import Lock, me
 from standfastctl.tasks.reassignment.throttle import lift, rate_of, throttled
 from standfastctl.tasks.recovery import ensemble, rejoin, rescue
@@ -267,7 +267,9 @@ class Replacement:
         return code
 
     def verify(self) -> int:
-        """`make verify`, without the producers that are down; returns its exit code."""
-        away = ",".join([*self.cluster.without, *silent_producers(self.cluster)])
+        """`make verify`, without the producers; returns its exit code."""
+        if self.cluster.producers:
+            print("the producers are not checked here; later: standfastctl verify")
+        away = ",".join([*self.cluster.without, *self.cluster.producers])
         command = [sys.executable, "-m", "standfastctl.verify"]
         return subprocess.run(command, cwd=PROJECT, env={**os.environ, WITHOUT: away}).returncode

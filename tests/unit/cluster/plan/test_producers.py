@@ -170,3 +170,11 @@ def test_a_task_deploys_the_producers_last_and_goes_on_without_them(monkeypatch,
     deploys.deploy(LAB)
     assert runs == [["db1"], list(LAB.nodes), *([answers] if answers else [])]
     assert "standfastctl deploy" in capsys.readouterr().err
+
+
+def test_a_recovery_leaves_the_producers_alone_until_the_topics_are_deployed(monkeypatch):
+    runs = []
+    monkeypatch.setattr(deploys, "_run", lambda _, names, *more: runs.extend(names))
+    monkeypatch.setattr(deploys.ssh, "answer", lambda *_: ["app1"])
+    deploys.deploy(LAB, part=deploys.Part.SERVICES)
+    assert runs == ["db1", *LAB.nodes]
