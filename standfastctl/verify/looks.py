@@ -36,7 +36,9 @@ class Looks:
         # The canary first: it needs the longest, and the others' answers do not wait for it.
         self._canary = start(canary.fly, cluster, artifacts)
         self._machines = {n: start(self._look, v) for n, v in there(cluster.managed).items()}
-        self._clocks = {n: start(self._clock, m) for n, m in there(cluster.machines).items()}
+        # A producer's clock is its owner's to keep.
+        ours = {n: m for n, m in there(cluster.machines).items() if n not in cluster.producers}
+        self._clocks = {n: start(self._clock, m) for n, m in ours.items()}
         self._servers = start(ask.everything, cluster, {}, ("voters", "brokers"))
         # Not by `everything`: it gives all questions about the topics together the time for one.
         self._registry = start(lambda: snapshot.registry(ask.registry(cluster)))

@@ -55,7 +55,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "voter": list(cluster.there(cluster.voters)),
         "broker": list(cluster.there(cluster.hosts)),
         "enforcer": list(cluster.there(cluster.hosts) if cluster.tls else ()),
-        "machine": list(cluster.there(cluster.machines)),
+        "machine": [n for n in cluster.there(cluster.machines) if n not in cluster.producers],
         "database": list(cluster.there(cluster.databases)),
         "collector": list(machines.collectors(cluster)),
         "application": list(cluster.password_files),

@@ -13,6 +13,8 @@ from standfastctl.cluster.health.finding import DEPLOY
 from standfastctl.cluster.model import RELAY, RELAY_UNIT, UNITS, Cluster
 from standfastctl.cluster.observed.producer import ProducerSeen, SpoolSeen
 from standfastctl.cluster.observed.seen import BARE, Snapshot
+from standfastctl.cluster.status import authority
+from standfastctl.cluster.status.causes import certificates
 from standfastctl.cluster.status.explain import Cause, Explain, Missing
 from standfastctl.cluster.status.notes import MISSED, alarms, changes
 from standfastctl.cluster.status.overview import Process, process
@@ -64,7 +66,11 @@ def with_producers(
     if not producers:
         return found
     explain = Explain(cluster, with_machines(seen, producers), {})
-    causes = [cause for name, of in producers.items() for cause in _causes(name, of, explain)]
+    # A missed change of authorities, or an expired certificate, explains what else is wrong there.
+    theirs = {name: of.machine for name, of in producers.items() if of.machine}
+    causes = [] if authority.causes(cluster, seen) else authority.causes(cluster, explain.seen)
+    causes += certificates(replace(seen, machines=theirs, voters={}, brokers={}))
+    causes += [cause for name, of in producers.items() for cause in _causes(name, of, explain)]
     faults = [cause for cause in causes if cause.state != "full"]
     notes = [cause for cause in causes if cause.state == "full"]
     notes += [*changes(seen, {}, missing), *alarms(producers, explain.seen)]

@@ -9,6 +9,7 @@ from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import RELAY_UNIT
 from standfastctl.cluster.observed.producer import producer
 from standfastctl.cluster.observed.seen import BARE
+from standfastctl.cluster.renewal.membership import Record
 from standfastctl.queries import ask
 from standfastctl.tasks.status import status as task
 from tests.unit import snapshots_base as captured
@@ -110,3 +111,13 @@ def test_a_producer_that_hangs_is_waited_for_no_longer_than_asked(monkeypatch):
     over.set()
     assert shown.producers["app1"].unasked == "no answer within 0.05 s"
     assert looked_at == list(SETS)
+
+
+def test_a_producer_of_another_cluster_is_named():
+    said = app1()
+    said["machine"]["membership"] = Record("other").text
+    found = judged("healthy", producer(said)).verdict
+    assert (found.state, found.causes[0].what) == (
+        "degraded",
+        "the cluster on app1 is other, not lab",
+    )
