@@ -290,10 +290,10 @@ not-rolled:
   do: run `standfastctl plan`, then `standfastctl roll`
   rule: time() - min by (service) (standfast_set_due_timestamp_seconds{$cluster}) > 86400
 audit-failed:
-  means: the last audit found records missing or changed in a sink, or could not read everything
+  means: the last audit found records missing or changed in a sink, or damaged in a spool, or could not read a sink, the log or a producer's spool
   after: 30 s
   by: Prometheus
-  do: "[refill](sinks.md#refill) while Kafka still has the records; then run `standfastctl audit` again"
+  do: "run `standfastctl audit`, and follow its `next:`; [refill](sinks.md#refill) while Kafka still has the records"
   rule: >-
     count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))

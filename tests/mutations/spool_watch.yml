@@ -7,7 +7,7 @@ standfastctl/tasks/audit/spools.py:
       text: max(position, low[number])
       becomes: low[number]
     - why: A spool that could not be read is never good.
-      text: 'unread += [f"{name}: {seen.unasked}"] if seen.unasked else []'
+      text: 'unread[f"{name}: {seen.unasked}"] = topics'
       becomes: pass
 
 standfastctl/tasks/audit/screen.py:

@@ -14,7 +14,7 @@ The audit asks every host that keeps a part of a sink (SQLite), or the first tha
      "spools": [{"source": producer or file, "feed", "topic", "collector",
                  "spooled", "stored", "dead", "waiting", "set_aside", "damaged", "dismissed",
                  "in_log", "missing", "unchecked": [[first, last]]}],
-     "spools_unread": [why]}
+     "spools_unread": [why], "producers_left_out": [name]}
 
 standfast.audit.together and standfast.audit.account explain each key.
 """
@@ -115,10 +115,11 @@ def audit(
         names = chosen(cluster, collector, topic)
     asked = Asked.of(topic, since, until)
     # The spools come first: what they call acknowledged is then in the log that is audited.
-    states, unread = ([], []) if spool is None else _spools(cluster, collector, asked, spool)
+    states, unread = ([], {}) if spool is None else _spools(cluster, collector, asked, spool)
     audits = {name: ask(cluster, name, asked) for name in names}
     followed = spools.follow(cluster, states, audits, lambda name: tally(cluster, name))
-    followed = replace(followed, unread=[*unread, *followed.unread])
+    left_out = [name for name in cluster.producers if name in cluster.without]
+    followed = replace(followed, unread=unread | followed.unread, left_out=left_out)
     if book is None:
         return Found(cluster, audits, spools=followed)
     unlogged = book.acknowledged - sequences(cluster, topic, book.feed)
@@ -127,12 +128,12 @@ def audit(
 
 def _spools(
     cluster: Cluster, collector: str, asked: Asked, file: str
-) -> tuple[list[spools.Spool], list[str]]:
+) -> tuple[list[spools.Spool], spools.Unread]:
     """Return the spools in the audit's scope, and why any could not be read. Raises UserError."""
     if asked.since is not None or asked.until is not None:
         if file:
             raise UserError("--spool", "is compared with the whole sink: omit --since and --until")
-        return [], []
+        return [], {}
 
     def wanted(topic: str) -> bool:
         kept = not collector or topic in cluster.collectors[collector].topics
@@ -292,4 +293,5 @@ def as_object(found: Found) -> dict[str, Any]:
         "ledger": ledger if found.ledger else None,
         "spools": [one.as_json() for one in found.spools.followed],
         "spools_unread": list(found.spools.unread),
+        "producers_left_out": list(found.spools.left_out),
     }

@@ -26,17 +26,23 @@ def note(
     spools: Spools | None = None,
 ) -> None:
     """Write each collector's audit as metrics on every machine that answers. `whole` says that no
-    time range was given. An audit of a time range, or of some of a collector's topics, is written
-    only if it found a fault, since it says nothing of the rest. `lost` counts the records that are
-    in a ledger and not in the log.
+    time range was given. An audit of a time range, of some of a collector's topics, or without one
+    of their producers is written only if it found a fault, since it says nothing of the rest.
+    `lost` counts the records that are in a ledger and not in the log.
     """
     commands, spools = [], spools or Spools()
     for name, audit in audits.items():
-        every = {p.topic for p in audit.partitions} >= set(cluster.collectors[name].topics)
-        unstored = spools.count("missing", name)
-        good = audit.good and not (lost or unstored or spools.unread)
+        topics = set(cluster.collectors[name].topics)
+        left_out = any(topics & {*cluster.producers[one].topics} for one in spools.left_out)
+        every = {p.topic for p in audit.partitions} >= topics and not left_out
+        counts = {
+            "lost": lost,
+            "missing since the spool": spools.count("missing", name),
+            "damaged in a spool": spools.count("damaged", name),
+        }
+        unread = any(topics & {*of} for of in spools.unread.values())
+        good = audit.good and not (unread or any(counts.values()))
         if (whole and every) or not good:
-            counts = {"lost": lost, "missing since the spool": unstored}
             path, content = (
                 f"{METRICS}/audit-{name}.prom",
                 text(_samples(name, audit, good, counts)),

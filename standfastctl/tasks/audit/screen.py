@@ -113,6 +113,8 @@ def _spools(console: Console, spools: Spools) -> None:
         console.print(table)
     for line in dict.fromkeys(lines):
         console.print(Text(f"- {line}", "yellow"))
+    for name in spools.left_out:
+        console.print(Text(f"- {name} is left out: its spools were not audited"))
     for why in spools.unread:
         console.print(Text(f"- not read: {why}", "bold red"))
 

@@ -6,7 +6,7 @@ import json
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from standfastctl.cluster.observed.producer import producer
 from standfastctl.queries import producers
 
 Spool = tuple[str, SpoolState]  # its producer's name, or the file that it came from
+Unread = dict[str, Sequence[str]]  # why something could not be read, and the topics concerned
 
 
 @dataclass(frozen=True)
@@ -44,10 +45,11 @@ class Followed:
 
 @dataclass(frozen=True)
 class Spools:
-    """All accounts, and a sentence for each spool, sink or log that could not be read."""
+    """All accounts; what could not be read; and the producers that --without `left_out`."""
 
     followed: Sequence[Followed] = ()
-    unread: Sequence[str] = ()
+    unread: Unread = field(default_factory=dict)
+    left_out: Sequence[str] = ()
 
     def count(self, what: str, collector: str | None = None) -> int:
         """How many records are in one place and not dismissed; each counts once for all sinks."""
@@ -77,20 +79,24 @@ def from_file(path: str) -> list[Spool]:
     return found
 
 
-def from_relays(cluster: Cluster, wanted: Callable[[str], bool]) -> tuple[list[Spool], list[str]]:
-    """Return the producers' spools of the `wanted` topics, and why any could not be read."""
-    names = [n for n, of in cluster.there(cluster.producers).items() if any(map(wanted, of.topics))]
+def from_relays(cluster: Cluster, wanted: Callable[[str], bool]) -> tuple[list[Spool], Unread]:
+    """Return the producers' spools of the `wanted` topics, and why any could not be read. Every
+    producer is asked: it may still have the spool of a former topic.
+    """
+    names = cluster.there(cluster.producers)
     answers: Mapping[str, Any] = connect.each(names, lambda name: producers.relay(cluster, name))
-    found, unread = [], []
+    found: list[Spool] = []
+    unread: Unread = {}
     for name, answer in answers.items():
         seen = producer(answer)
-        unread += [f"{name}: {seen.unasked}"] if seen.unasked else []
-        unread += [f"{name}: {why}" for topic, why in seen.unread.items() if wanted(topic)]
+        if seen.unasked and (topics := list(filter(wanted, names[name].topics))):
+            unread[f"{name}: {seen.unasked}"] = topics
+        unread |= {f"{name} {t}: {why}": [t] for t, why in seen.unread.items() if wanted(t)}
         for topic in filter(wanted, seen.spools):
             try:
                 found.append((name, SpoolState.from_json(answer["spools"][topic])))
             except ValueError as error:
-                unread.append(f"{name}: the spool for {topic}: {error}")
+                unread[f"{name} {topic}: {error}"] = [topic]
     return found, unread
 
 
@@ -105,7 +111,7 @@ def follow(
     """
     kept = {topic for name in audits for topic in cluster.collectors[name].topics}
     followed = list(_unchecked([one for one in spools if one[1].topic not in kept], ""))
-    unread = []
+    unread: Unread = {}
     for name, audit in audits.items():
         mine = [one for one in spools if one[1].topic in cluster.collectors[name].topics]
         if audit.unasked or not any(state.spooled for _, state in mine):
@@ -115,7 +121,7 @@ def follow(
             followed += list(_checked(cluster, mine, name, audit, tally(name)))
         except (OSError, Failure) as error:
             followed += _unchecked(mine, name)
-            unread.append(f"{name}: {error}")
+            unread[f"{name}: {error}"] = [state.topic for _, state in mine]
     return Spools(followed, unread)
 
 

@@ -3,6 +3,7 @@
 import io
 import itertools
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -10,8 +11,11 @@ from rich.console import Console
 
 from standfast import clients
 from standfast.audit import audit as on_host
+from standfast.audit.account import account
 from standfast.audit.tally import tally
+from standfast.audit.together import Audit, Partition
 from standfast.errors import UserError
+from standfast.ranges import Ranges
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect, tasks
 from standfastctl.queries import producers
@@ -185,3 +189,41 @@ def test_a_spool_file_that_will_not_do(tmp_path, content, options, says):
         (tmp_path / "file").write_bytes(content)
     with pytest.raises(UserError, match=says):
         audit.audit(lab(), spool=str(tmp_path / "file"), **options)
+
+
+@pytest.mark.parametrize(
+    ("found", "good"),
+    [
+        (spools.Spools(), "1"),
+        (spools.Spools(unread={"app1: it is off": ["trades"]}), "0"),
+        (spools.Spools(unread={"app1: it is off": ["quotes"]}), "1"),
+        (spools.Spools(left_out=["app1"]), None),
+        (
+            spools.Spools(
+                [
+                    spools.Followed(
+                        "app1",
+                        "f",
+                        "trades",
+                        "archive",
+                        account(state(damaged=[(1, 9)]), None, Ranges()),
+                    )
+                ]
+            ),
+            "0",
+        ),
+    ],
+)
+def test_what_the_spools_make_of_the_audits_metrics(monkeypatch, found, good):
+    ran = []
+    monkeypatch.setattr(tasks, "run_on", lambda _c, _names, line: ran.append(line) or {"h": ""})
+    whole = Audit((Partition("trades", 0, 0, *[Ranges()] * 7),))
+    noted.note(lab(), {"archive": whole}, True, 0, found)
+    assert re.findall(r'audit_good\{collector="archive"\} (\d)', "".join(ran)) == list(good or "")
+
+
+def test_a_former_topics_spool_is_found(monkeypatch):
+    said = answer(spools={"old": state(topic="old").as_json()})
+    monkeypatch.setattr(producers, "relay", lambda *_: said)
+    ((name, spool),), unread = spools.from_relays(lab(), "old".__eq__)
+    assert (name, spool.topic, unread) == ("app1", "old", {})
