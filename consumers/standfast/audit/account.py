@@ -22,9 +22,10 @@ class Account:
     """One spool's numbers by place.
 
     `stored`: in the sink. `dead`: a dead letter. `waiting`: in the spool, not acknowledged.
-    `set_aside`, `damaged`: the spool will not send them; `dismissed` is a part of those two.
+    `set_aside`, `damaged`: the spool will not send them.
     `in_log`: in the log, where the collector has not read yet. `missing`: nowhere of these.
     `unchecked`: acknowledged, and compared with no sink.
+    `dismissed`: those of the set-aside, damaged and missing ones that an operator has seen to.
     """
 
     spooled: Ranges
@@ -55,7 +56,7 @@ def account(spool: SpoolState, sink: FeedTotal | None, in_log: Ranges) -> Accoun
     waiting, logged = take(spool.waiting), take(in_log)
     set_aside, damaged = take(spool.set_aside), take(spool.damaged)
     unchecked = Ranges() if sink else take(spool.acknowledged)
-    dismissed = spool.dismissed & (set_aside | damaged)
+    dismissed = spool.dismissed & (set_aside | damaged | left)
     return Account(
         spool.spooled, stored, dead, waiting, set_aside, damaged, dismissed, logged, left, unchecked
     )

@@ -17,6 +17,7 @@ from standfast import clients
 from standfast.errors import UserError
 from standfast.feed import Feed
 from standfast.feed.progress import Progress
+from standfast.ranges import Ranges
 from standfast.spool import aside
 from standfast.spool.state import dismiss, read_state
 from standfast.supervision import Stop
@@ -24,7 +25,6 @@ from standfast.supervision import Stop
 if TYPE_CHECKING:
     import argparse
 
-    from standfast.ranges import Ranges
     from standfast.spool.state import SpoolState
 
 WAITING = 3  # the exit code when all is spooled, and not all is acknowledged
@@ -38,8 +38,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     what.add_argument("--drain", action="store_true", help="send what waits; needs --bootstrap")
     what.add_argument("--set-aside", action="store_true", help="print those records, as JSON lines")
     what.add_argument(
-        "--dismiss", action="store_true", help="end the alarm for set-aside and damaged records"
-    )
+        "--dismiss", nargs="?", const="", metavar="5-9,12",
+        help="end the alarm for set-aside and damaged records, or for these missing ones",
+    )  # fmt: skip
     parser.add_argument("--bootstrap", metavar="HOST:PORT,…")
     parser.add_argument("--settings", type=Path, metavar="FILE", help="producer.properties")
     parser.add_argument("--accept-risk", metavar="REASON", help="send with unsafe settings")
@@ -58,14 +59,22 @@ def run(args: argparse.Namespace) -> int:
         for path in aside.files(args.folder):
             print(path.read_text("utf-8", "replace").rstrip())
         return 0
-    if args.dismiss:
-        dismiss(args.folder)
+    if args.dismiss is not None:
+        dismiss(args.folder, _numbers(args.dismiss))
     if args.drain:
         code = _drain(args, state.topic)
-    if args.dismiss or args.drain:
+    if args.dismiss is not None or args.drain:
         state = read_state(args.folder)
     print(json.dumps(state.as_json()) if args.json else _text(state))
     return code
+
+
+def _numbers(text: str) -> Ranges:
+    spans = [part.split("-", 1) for part in text.split(",")] if text else []
+    try:
+        return Ranges((int(span[0]), int(span[-1])) for span in spans)
+    except (ValueError, OverflowError):
+        raise UserError("--dismiss", f"takes sequences such as 5-9,12, not {text!r}") from None
 
 
 def _drain(args: argparse.Namespace, topic: str) -> int:

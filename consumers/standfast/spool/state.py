@@ -40,7 +40,7 @@ class SpoolState:
     oldest_at: int | None  # when the oldest waiting record arrived, in Unix milliseconds
     bytes: int
     max_bytes: int
-    dismissed: Ranges = field(default_factory=Ranges)  # set aside or damaged, and seen to
+    dismissed: Ranges = field(default_factory=Ranges)  # lost in some way, and seen to
 
     @classmethod
     def from_json(cls, found: Any) -> SpoolState:
@@ -86,11 +86,17 @@ def state_of(folder: Path, saved: Checkpoint, sizes: dict[int, int], in_use: boo
     )  # fmt: skip
 
 
-def dismiss(folder: Path) -> None:
-    """Note that the records set aside or damaged so far need no alarm. Raises UserError."""
+def dismiss(folder: Path, missing: Ranges) -> None:
+    """Note that these records need no alarm: acknowledged ones that are `missing` from a sink, or
+    if none is given, all that are set aside or damaged so far. Raises UserError.
+    """
     now = read_state(folder)
+    if others := missing - now.acknowledged:
+        what = f"has no acknowledged records {others.text()}: name those that the audit misses"
+        raise UserError(str(folder), what)
+    dismissed = now.dismissed | (missing or now.set_aside | now.damaged)
     try:
-        textfile.write(folder / DISMISSED, json.dumps((now.set_aside | now.damaged).pairs()))
+        textfile.write(folder / DISMISSED, json.dumps(dismissed.pairs()))
         (folder / DISMISSED).chmod(0o644)  # root may write it, and the feed's user reads it
     except OSError as error:
         raise UserError(str(folder), f"cannot be written: {error.strerror}") from error

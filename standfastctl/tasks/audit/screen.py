@@ -101,7 +101,7 @@ def _spools(console: Console, spools: Spools) -> None:
         counts = ("?" if place in unknown else f"{len(getattr(of, place)):,}" for place in PLACES)
         table.add_row(Text(row), *counts)
         named = {
-            f"{row}: missing": of.missing,
+            f"{row}: missing": of.missing - of.dismissed,
             f"{spool}: set aside": of.set_aside - of.dismissed,
             f"{spool}: damaged": of.damaged - of.dismissed,
             f"{spool}: dismissed": of.dismissed,

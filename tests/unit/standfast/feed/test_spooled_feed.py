@@ -156,6 +156,10 @@ def test_a_record_that_kafka_refuses_is_set_aside_and_can_be_got_out(broker, tmp
     assert main(["spool", str(tmp_path), "--dismiss", "--json"]) == 0
     state = SpoolState.from_json(json.loads(capsys.readouterr().out))
     assert state.set_aside == state.dismissed == Ranges([(1, 1)]) and not state.waiting
+    for wrong in ("2-3", "3-2", "two"):  # 3 could be given out later, and go missing unnoticed
+        assert main(["spool", str(tmp_path), "--dismiss", wrong]) == 2
+    assert main(["spool", str(tmp_path), "--dismiss", "2", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["dismissed"] == [[1, 2]]
 
 
 def test_a_large_record_waits_for_a_topic_that_is_not_there(broker, tmp_path):

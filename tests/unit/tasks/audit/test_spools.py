@@ -153,6 +153,8 @@ def test_set_aside_damaged_and_unread_spools_decide_the_exit_code(stream, tmp_pa
 
     assert code(damaged=[(10, 10)]) == 1
     assert code(damaged=[(10, 10)], dismissed=[(10, 10)]) == 0
+    assert code() == 1
+    assert code(dismissed=[(10, 10)]) == 0
     own = tmp_path / "own.json"
     own.write_text(2 * json.dumps(state(topic=stream.topic, waiting=[(10, 10)]).as_json()))
     stream.answer = {"complaint": "it is off"}
