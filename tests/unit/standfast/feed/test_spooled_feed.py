@@ -12,6 +12,7 @@ import threading
 import pytest
 from confluent_kafka import KafkaError
 
+from standfast import clients
 from standfast.__main__ import main
 from standfast.errors import Failure, UserError
 from standfast.feed import Feed, KeyReused, RecordRefused, SpoolFull, command
@@ -76,13 +77,15 @@ def test_what_a_killed_program_spooled_is_sent_in_order_and_unchanged(down, tmp_
 
 
 def test_leaving_the_block_with_the_cluster_down_keeps_the_records_and_says_so(
-    down, tmp_path, capsys
+    down, tmp_path, monkeypatch
 ):
+    said = []
+    monkeypatch.setattr(clients.log("feed"), "warning", lambda text, *of: said.append(text % of))
     with feed(down, tmp_path, drain=0) as spooling:
         spooling.send(None, b"v")
         assert not spooling.wait_acknowledged(1, timeout=0.01)
     assert spooling.close() == read_state(tmp_path).waiting == Ranges([(1, 1)])
-    assert "1 records wait" in capsys.readouterr().err
+    assert any("1 records wait" in line for line in said)
     with pytest.raises(Failure, match="is closed"):
         spooling.send(None, b"v")
 

@@ -17,7 +17,7 @@ ALERT = Alert(webhook="https://ops:PLANTED%2F1@a.example/x", proxy="http://PLANT
 def test_each_machine_gets_its_own_verdict(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    cluster = replace(lab(), alert=ALERT)
+    cluster = replace(lab(), alert=ALERT, consumers={})  # their sink's password needs a lab
     logged: dict[str, list[str]] = {name: [] for name in cluster.managed}
     failed = "could not be handed on: exit 1: PLANTED/1; tried again"
     outcomes = {"kafka2": failed, "kafka3": "is unheard of"}
@@ -45,7 +45,8 @@ def test_each_machine_gets_its_own_verdict(
 
 
 def test_a_proxys_login_is_as_secret_as_a_webhooks() -> None:
-    cluster = replace(lab(), alert=Alert(command=("/bin/tell",), proxy=ALERT.proxy))
+    alert = Alert(command=("/bin/tell",), proxy=ALERT.proxy)
+    cluster = replace(lab(), alert=alert, consumers={})
     sets = {s.service: s for s in file_sets(cluster, cluster.hosts["kafka1"], ARTIFACTS)}
     assert sets["alert"].secrets == {"alert.toml"}
     text = "PLANTED%2F1 PLANTED/1 b3BzOlBMQU5URUQvMQ== PLANTED2"
