@@ -70,9 +70,15 @@ def main() -> int:
             }
             contest.publish("spool-wait", hold(waits), DISK)
         if "relay" in args.only:
-            with _relay(folder / "relay", up) as relay:
-                post = partial(_post, *relay, args.records // 3 // BATCH + 1)
-                found = hold({"1 client": partial(post, 1), "4 clients": partial(post, 4)})
+            requests = args.records // 3 // BATCH + 1
+            with _relay(folder / "relay", up, True) as on, _relay(folder / "off", down) as off:
+                found = hold(
+                    {
+                        "1 client": partial(_post, *on, requests, 1, True),
+                        "4 clients": partial(_post, *on, requests, 4, True),
+                        "4 clients, the cluster down": partial(_post, *off, requests, 4, False),
+                    }
+                )
             contest.publish("spool-relay", found)
         if "backlog" in args.only:
             contest.publish("spool-backlog", _backlog(hold, folder, up, down, args.backlog))
@@ -140,13 +146,13 @@ def _python(*words: object) -> Iterator[subprocess.Popen[bytes]]:
 
 
 @contextmanager
-def _relay(spool: Path, bootstrap: list[str]) -> Iterator[tuple[int, int]]:
-    """Run a relay that has had a batch acknowledged. Yields its pid and port."""
+def _relay(spool: Path, bootstrap: list[str], up: bool = False) -> Iterator[tuple[int, int]]:
+    """Run a relay that has had a first batch. Yields its pid and port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     words = ["--bootstrap", ",".join(bootstrap), "--topic", TOPIC, "--spool", spool]
     with _python("standfast", "relay", *words, "--listen", f"127.0.0.1:{port}") as relay:
-        wait_until(lambda: _post(relay.pid, port, 1, 1), LONG, "the relay")
+        wait_until(lambda: _post(relay.pid, port, 1, 1, up), LONG, "the relay")
         yield relay.pid, port
 
 
@@ -155,8 +161,8 @@ def _cpu_seconds(pid: int) -> float:
     return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
-def _post(pid: int, port: int, requests: int, clients: int) -> Figures:
-    """Post batches, each with a key of its own; the rate is that up to the last acknowledgement."""
+def _post(pid: int, port: int, requests: int, clients: int, up: bool) -> Figures:
+    """Post batches, each with a key of its own. With the cluster `up`, wait until it has them."""
     value = {"price": "12.50", "quantity": 300, "note": ""}
     value["note"] = "x" * (SIZE - len(json.dumps(value)))
     body = json.dumps({"records": [{"key": key.decode(), "value": value} for key in KEYS[:BATCH]]})
@@ -186,7 +192,8 @@ def _post(pid: int, port: int, requests: int, clients: int) -> Figures:
     began, cpu = time.monotonic(), _cpu_seconds(pid)
     with ThreadPoolExecutor(clients) as pool:
         times = [ms for own in pool.map(client, range(clients)) for ms in own]
-    wait_until(drained, LONG, "the relay's acknowledgements", every=0.02)
+    if up:
+        wait_until(drained, LONG, "the relay's acknowledgements", every=0.02)
     rate = requests * BATCH / (time.monotonic() - began)
     used = 1e6 * (_cpu_seconds(pid) - cpu) / (requests * BATCH)
     return {RATE: rate, "a request's median, ms": median(times), CPU: used}
