@@ -51,7 +51,7 @@ def serve(
     old = Application("old", writes=("trades",), password_file=secret)
     name, host = next(iter(whole.hosts.items()))
     cluster = replace(
-        whole, hosts={name: host}, witnesses={}, monitors={},
+        whole, hosts={name: host}, witnesses={}, monitors={}, producers={},
         security=Security(folder / "authority"),
         topics={n: replace(t, replication=1, partitions=1) for n, t in whole.topics.items()},
         canary=replace(whole.canary, replication=1, partitions=1),
