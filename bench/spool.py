@@ -57,7 +57,7 @@ def main() -> int:
         up, down = cluster.as_application(), [f"127.0.0.1:{closed.getsockname()[1]}"]
         hold = partial(contest.hold, rounds=args.rounds, before=partial(settle, folder))
         # Java compiles what ran some thousand times: that takes many requests, so small ones.
-        senders.feed(cluster, TOPIC, args.records // 4 + 1, SIZE, {"batch.size": "2048"})
+        senders.feed(cluster, TOPIC, args.records, SIZE, {"batch.size": "2048"})
         if "feed" in args.only:
             loads = {"small": (args.records, SIZE), "large": (args.records // 4 + 1, 1000)}
             for name, load in loads.items():
