@@ -153,8 +153,8 @@ def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, agai
         tasks.console().print(f"stage {move.stage:d}: {change}", style="bold")
         staged = stages.at(cluster, move)
         note(cluster, staged.securing)
+        become_operator(staged)  # first: the deploy probes the producers with this identity
         deploy(cluster, quiet=True)
-        become_operator(staged)
         roll = Roll(staged, tasks.rendered(staged), lambda _: True, wait, lock)
         roll.again = again
         if code := roll.run(yes=True):
