@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from base64 import b64encode
 from typing import TYPE_CHECKING
 
 from standfast import textfile
+from standfast.records import readable
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -38,10 +38,5 @@ def files(folder: Path) -> list[Path]:
     return sorted((folder / FOLDER).glob("[0-9]*.json"))
 
 
-def _text(data: str | bytes | None) -> str | dict[str, str] | None:
-    if data is None or isinstance(data, str):
-        return data
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        return {"base64": b64encode(data).decode()}
+def _text(data: str | bytes | None) -> object:
+    return data if isinstance(data, str) else readable(data)
