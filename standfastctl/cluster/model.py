@@ -113,6 +113,11 @@ class Host:
         """The name or address in `external`, or ""."""
         return self.external.rpartition(":")[0]
 
+    @property
+    def voter_id(self) -> int:
+        """Its voter's number, or 0."""
+        return self.zookeeper_id
+
 
 @dataclass(frozen=True)
 class Witness:
@@ -123,6 +128,11 @@ class Witness:
     zookeeper_id: fields.VoterId
     disk: fields.Size | None = None
     fence: fields.Fence = ()
+
+    @property
+    def voter_id(self) -> int:
+        """Its voter's number."""
+        return self.zookeeper_id
 
 
 @dataclass(frozen=True)
@@ -384,8 +394,27 @@ class Securing:
     back: bool = False
 
 
+@dataclass(frozen=True)
+class Quorum:
+    """The voters that hold Kafka's metadata. `service` names their set, user and identity, and
+    `title` them in a sentence. Clients ask at `port`; `ports` are all at which a voter listens.
+    """
+
+    service: str
+    title: str
+    port: int
+    ports: tuple[int, ...]
+    agent: int
+    heap: str
+
+    @property
+    def unit(self) -> str:
+        """A voter's systemd unit."""
+        return UNITS[self.service]
+
+
 Node = Host | Witness
-Voter = Node  # one with a ZooKeeper id
+Voter = Node  # one with a voter's id
 Managed = Node | Monitor | Producer
 Machine = Managed | Database
 Sink = SqliteSink | PostgresqlSink
@@ -449,6 +478,14 @@ class Cluster:
         return self.stage >= Stage.OWN_CLIENTS
 
     @property
+    def quorum(self) -> Quorum:
+        """The voters' service."""
+        at = self.ports
+        every = (at.zookeeper, at.zookeeper_peer, at.zookeeper_election)
+        heap = self.zookeeper.heap
+        return Quorum("zookeeper", "ZooKeeper", at.zookeeper, every, at.zookeeper_agent, heap)
+
+    @property
     def is_lab(self) -> bool:
         """True where the hosts live in this machine's lab, and may be harmed."""
         return self.lab is not None
@@ -474,9 +511,14 @@ class Cluster:
 
     @property
     def voters(self) -> dict[str, Voter]:
-        """The nodes with a ZooKeeper voter, in the order of their ids."""
-        voters = [node for node in self.nodes.values() if node.zookeeper_id]
-        return {voter.name: voter for voter in sorted(voters, key=lambda v: v.zookeeper_id)}
+        """The nodes with a voter, in the order of their ids."""
+        voters = [node for node in self.nodes.values() if node.voter_id]
+        return {voter.name: voter for voter in sorted(voters, key=lambda v: v.voter_id)}
+
+    @property
+    def voter_addresses(self) -> dict[str, str]:
+        """Every voter as `address:port`, by its machine's name, in the order of their ids."""
+        return {name: f"{v.address}:{self.quorum.port}" for name, v in self.voters.items()}
 
     @property
     def machines(self) -> dict[str, Machine]:
@@ -529,27 +571,28 @@ class Cluster:
     @property
     def services(self) -> list[str]:
         """Every service by name, in the order in which a roll takes them."""
-        return [*UNITS, *self.consumers]
+        return [self.quorum.service, "kafka", *AIDES, *self.consumers]
 
     def units(self, machine: str) -> dict[str, str]:
         """Return a node's or a producer's units by service, in a roll's order; {} for others."""
         if machine in self.producers:
             return {"alert": UNITS["alert"], "metrics": UNITS["metrics"], RELAY: RELAY_UNIT}
+        voter = {self.quorum.service: self.quorum.unit} if machine in self.voters else {}
         if machine in self.witnesses:
-            return {name: UNITS[name] for name in WITNESSED}
+            return voter | {name: UNITS[name] for name in AIDES if name in WITNESSED}
         if machine not in self.hosts:
             return {}
-        servers = {n: u for n, u in UNITS.items() if n != "zookeeper" or machine in self.voters}
-        return {**servers, **{name: f"consumer-{name}.service" for name in self.consumers}}
+        servers = voter | {name: UNITS[name] for name in ("kafka", *AIDES)}
+        return servers | {name: f"consumer-{name}.service" for name in self.consumers}
 
     def agents(self, machine: str) -> dict[str, int]:
         """The port of each JMX agent of a machine, by its server."""
-        ports = {"kafka": self.ports.kafka_agent, "zookeeper": self.ports.zookeeper_agent}
+        ports = {"kafka": self.ports.kafka_agent, self.quorum.service: self.quorum.agent}
         return {of: n for of, n in ports.items() if self.metrics.jmx and of in self.units(machine)}
 
     def native_crypto(self, machine: str) -> list[str]:
         """The servers of a machine that speak TLS, and do so with the native crypto provider."""
-        since = {"kafka": Stage.BROKERS_ACCEPT, "zookeeper": Stage.VOTERS_ACCEPT}
+        since = {"kafka": Stage.BROKERS_ACCEPT, self.quorum.service: Stage.VOTERS_ACCEPT}
         if not (self.security and self.security.native_crypto):
             return []
         return [of for of in since if of in self.units(machine) and self.stage >= since[of]]
@@ -585,8 +628,8 @@ class Cluster:
 
     @property
     def voter_ports(self) -> tuple[int, ...]:
-        """Where the voters listen: for clients, for followers, for elections."""
-        return (self.ports.zookeeper, self.ports.zookeeper_peer, self.ports.zookeeper_election)
+        """Where the voters listen; the port for clients comes first."""
+        return self.quorum.ports
 
     def passwords(self) -> dict[str, str]:
         """The passwords themselves. Raises OSError, with a sentence, where one cannot be read."""
