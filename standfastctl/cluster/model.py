@@ -16,9 +16,13 @@ from pydantic import Field
 
 from standfastctl.cluster import fields, networking
 
-# The services that every cluster has, each with its unit, in the order in which a roll takes them.
+CONTROLLER = "kafka-controller"  # the voters' service with KRaft
+CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this: no broker has it
+# Standfast's services, each with its unit, in the order in which a roll takes them. A cluster has
+# one of the first two.
 UNITS = {
     "zookeeper": "zookeeper.service",
+    CONTROLLER: "kafka-controller.service",
     "kafka": "kafka.service",
     "probe": "standfast-probe.service",
     "alert": "standfast-alert.service",
@@ -72,6 +76,8 @@ class Ports:
     kafka_agent: fields.Port = 9141
     zookeeper_agent: fields.Port = 9142
     kafka_external: fields.Port = 9095
+    controller: fields.Port = 9093
+    controller_agent: fields.Port = 9143
 
 
 @dataclass(frozen=True)
@@ -196,6 +202,16 @@ class Server:
         fields.File, Field(description="the path of an archive, such as build/dist/kafka-3.9.2.tar")
     ]
     checksum: fields.Checksum = ""
+    settings: fields.Settings = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Controller:
+    """KRaft's controllers, which run from the brokers' archive: the JVM's heap, and the settings
+    that the inventory overrides.
+    """
+
+    heap: fields.Heap = "128M"
     settings: fields.Settings = field(default_factory=dict)
 
 
@@ -413,6 +429,7 @@ class Quorum:
         return UNITS[self.service]
 
 
+Metadata = Literal["zookeeper", "kraft"]
 Node = Host | Witness
 Voter = Node  # one with a voter's id
 Managed = Node | Monitor | Producer
@@ -464,6 +481,8 @@ class Cluster:
     monitors: Mapping[str, Monitor] = field(default_factory=dict)
     metrics: Metrics = field(default_factory=Metrics)
     producers: Mapping[str, Producer] = field(default_factory=dict)
+    metadata: Metadata = "zookeeper"
+    controller: Controller = field(default_factory=Controller)
 
     @property
     def stage(self) -> Stage:
@@ -481,6 +500,11 @@ class Cluster:
     def quorum(self) -> Quorum:
         """The voters' service."""
         at = self.ports
+        if self.metadata == "kraft":
+            heap = self.controller.heap
+            return Quorum(
+                CONTROLLER, "KRaft", at.controller, (at.controller,), at.controller_agent, heap
+            )
         every = (at.zookeeper, at.zookeeper_peer, at.zookeeper_election)
         heap = self.zookeeper.heap
         return Quorum("zookeeper", "ZooKeeper", at.zookeeper, every, at.zookeeper_agent, heap)
@@ -653,6 +677,14 @@ class Cluster:
     def external_bootstrap(self) -> str:
         """Every broker as the second network reaches it, joined by commas; "" if there is none."""
         return ",".join(host.external for host in self.hosts.values() if host.external)
+
+    @property
+    def controllers(self) -> dict[str, str]:
+        """Every voter as KRaft names it, `id@address:port`, by its machine's name."""
+        return {
+            name: f"{CONTROLLER_IDS + v.voter_id}@{v.address}:{self.ports.controller}"
+            for name, v in self.voters.items()
+        }
 
     @property
     def zookeeper_connect(self) -> str:

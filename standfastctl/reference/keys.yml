@@ -9,7 +9,9 @@ Inventory:
   hosts: The machines that run a broker and the consumers, by host name; at least three.
   witnesses: Machines that run only a ZooKeeper voter, by host name. The number of all voters must be odd.
   kafka: The brokers' heap, release and settings.
+  metadata: Where Kafka keeps its metadata. `kraft` needs Kafka 4 and `security`.
   zookeeper: The voters' heap, release and settings.
+  controller: "With KRaft: the controllers' heap and settings."
   ports: TCP ports, the same on every machine.
   topics: The topics, by name. Standfast creates them, and never shrinks or deletes one.
   sinks: The databases that collectors write to, by name.
@@ -66,6 +68,10 @@ Server:
   checksum: The archive's SHA-512 or SHA-256; required for one outside `build/dist/`.
   settings: Overrides of the server's properties, under their full names.
 
+Controller:
+  heap: The JVM's heap.
+  settings: Overrides of the controllers' properties, under their full names.
+
 Ports:
   kafka: The brokers' listener for clients and replication.
   kafka_passwords: The brokers' SASL_SSL listener, open only if an application has a password.
@@ -76,6 +82,8 @@ Ports:
   metrics: All metrics of a machine, for Prometheus.
   kafka_agent: The broker's JMX agent, on loopback.
   zookeeper_agent: The voter's JMX agent, on loopback.
+  controller: The listener of KRaft's controllers.
+  controller_agent: A controller's JMX agent, on loopback.
 
 Topic:
   partitions: The number of partitions.

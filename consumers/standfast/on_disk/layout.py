@@ -6,6 +6,7 @@ SETS = Path("/etc/standfast")
 RUN = Path("/run/standfast")
 DATA = Path("/var/lib/kafka/data")
 ZOOKEEPER = Path("/var/lib/zookeeper")
+CONTROLLER = Path("/var/lib/kafka-controller")
 UNITS = Path("/etc/systemd/system")
 ALERTS = Path("/var/lib/standfast/alert/state.json")  # what the alert service knows
 ROLLS = Path("/var/lib/standfast/roll.jsonl")  # the journal of rolls

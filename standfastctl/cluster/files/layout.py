@@ -25,6 +25,8 @@ MYID = f"{SNAPSHOTS}/myid"  # the voter's number
 # Lets a voter begin empty. ZooKeeper looks for it beside its transaction log, where that has a
 # directory of its own (FileTxnSnapLog).
 INITIALIZE = f"{TRANSACTIONS}/initialize"
+CONTROLLER = "/var/lib/kafka-controller"
+METADATA = f"{CONTROLLER}/data"  # a KRaft controller's log directory
 
 PROFILE = "/etc/profile.d/standfast.sh"
 USERS = "/etc/sysusers.d/standfast.conf"

@@ -19,6 +19,7 @@ REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "
 OPTIONAL = (
     "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
     "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
+    "metadata", "controller",
 )  # fmt: skip
 
 
@@ -55,6 +56,8 @@ class Draft:
     firewall: model.Firewall | None = None
     kafka: model.Server | None = None
     zookeeper: model.Server | None = None
+    metadata: model.Metadata = "zookeeper"
+    controller: model.Controller | None = None
     feed: Feed | None = None
     alert: model.Alert | None = None
     security: model.Security | None = None
@@ -115,6 +118,8 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.promise = _one(d, "promise", model.Promise)
     d.kafka = _one(d, "kafka", model.Server)
     d.zookeeper = _one(d, "zookeeper", model.Server)
+    d.metadata = "kraft" if raw.get("metadata") == "kraft" else "zookeeper"
+    d.controller = d.fit(model.Controller, raw.get("controller") or {}, "controller")
     d.ports = d.fit(model.Ports, raw.get("ports") or {}, "ports")
     d.feed = d.fit(Feed, raw.get("feed") or {}, "feed")
     d.metrics = d.fit(model.Metrics, raw.get("metrics") or {}, "metrics")

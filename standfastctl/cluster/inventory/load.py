@@ -36,7 +36,7 @@ def load(path: Path, root: Path = PROJECT) -> Cluster:
 def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
     # A draft without problems has every entry; the assertions say so to the type checker.
     assert d.name and d.ssh and d.promise and d.ports and d.kafka and d.zookeeper and d.feed
-    assert d.metrics
+    assert d.metrics and d.controller
     return Cluster(
         path=path,
         name=d.name,
@@ -63,6 +63,8 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         monitors=_all(d.monitors),
         metrics=d.metrics,
         producers=_all(d.producers),
+        metadata=d.metadata,
+        controller=d.controller,
     )
 
 
