@@ -687,6 +687,21 @@ class Cluster:
         }
 
     @property
+    def members(self) -> dict[str, str]:
+        """Every voter as the voters' own configuration lists it, by its machine's name."""
+        if self.metadata == "kraft":
+            return self.controllers
+        ports = f"{self.ports.zookeeper_peer}:{self.ports.zookeeper_election}"
+        return {n: f"server.{v.voter_id}={v.address}:{ports}" for n, v in self.voters.items()}
+
+    @property
+    def controller_ids(self) -> dict[str, int]:
+        """The id under which each machine can be Kafka's active controller, by its name."""
+        if self.metadata == "kraft":
+            return {name: CONTROLLER_IDS + v.voter_id for name, v in self.voters.items()}
+        return {name: host.broker_id for name, host in self.hosts.items()}
+
+    @property
     def zookeeper_connect(self) -> str:
         """Every voter as `address:port`, joined by commas, in the order of their ids."""
         return ",".join(f"{v.address}:{self.ports.zookeeper}" for v in self.voters.values())

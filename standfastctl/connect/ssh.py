@@ -193,8 +193,8 @@ def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
 
     def reached(name: str) -> bool:
         host, port, through = way(cluster, name)
-        address, ports = cluster.machines[name].address, cluster.ports
-        places = [f"{host}:{port}", f"{address}:{ports.zookeeper}", f"{address}:{ports.kafka}"]
+        address, ports = cluster.machines[name].address, (cluster.quorum.port, cluster.ports.kafka)
+        places = [f"{host}:{port}", *(f"{address}:{number}" for number in ports)]
         if questions.machines_that_answer(places, deadlines.CONNECT):
             return True
         return through and bool(run(cluster, name, "echo yes"))

@@ -61,7 +61,7 @@ def take(ensemble: Ensemble, now: Cluster, then: Cluster) -> None:
     goes = [name for name in now.voters if name not in then.voters]
     for name in comes:
         ensemble.start(then, name)
-        until(lambda: health.serves(comes[0], voters(then)[comes[0]]))
+        until(lambda: health.serves(then, comes[0], voters(then)[comes[0]]))
     if goes and voters(now)[goes[0]].state == "leader":
         ensemble.start(now, goes[0])
         until(lambda: voters(now)[goes[0]].state != "follower")

@@ -17,7 +17,7 @@ def test_every_brokers_data_belongs_to_the_one_cluster(looks: Looks, broker: str
     """one cluster id"""
     number = connect.cluster().hosts[broker].broker_id
     meta = looks.machine(broker).meta_properties
-    hold(health.one_cluster(broker, looks.registry(), meta, number))
+    hold(health.one_cluster(connect.cluster(), broker, looks.registry(), meta, number))
 
 
 def test_every_broker_answers_and_knows_all_others(looks: Looks, broker: str) -> None:

@@ -30,7 +30,6 @@ from standfastctl.cluster.settings.values import demand
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.system.system import LEAST, dotted
 
-ZOOKEEPER = UNITS["zookeeper"]
 MOST_OFF = 0.5  # seconds
 GOOD = {"ext4", "xfs"}
 # With these mount options a power cut may lose flushed data, or write metadata before its data.
@@ -224,12 +223,12 @@ def other_firewalls(
 
 def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> list[Finding]:
     """Find servers that do not listen at their addresses, or that listen elsewhere."""
-    numbers = cluster.ports
+    numbers, quorum = cluster.ports, cluster.quorum
     expected = {}
     if machine.name in cluster.voters:
-        expected = dict.fromkeys((numbers.zookeeper, numbers.zookeeper_election), ZOOKEEPER)
-    if leads:  # only the ensemble's leader listens for followers
-        expected[numbers.zookeeper_peer] = ZOOKEEPER
+        # Only ZooKeeper's leader listens for followers.
+        closed = set() if leads else {numbers.zookeeper_peer} - {quorum.port}
+        expected = {port: quorum.unit for port in quorum.ports if port not in closed}
     if isinstance(machine, Host):
         expected |= dict.fromkeys(cluster.kafka_ports, "kafka.service")
     expected[numbers.metrics] = UNITS["metrics"]

@@ -1,4 +1,4 @@
-"""Health checks on ZooKeeper, the brokers and the topics. Each check returns findings.
+"""Health checks on the voters, the brokers and the topics. Each check returns findings.
 
 The checks use no sockets and no clock. An empty list means healthy; anything unreadable counts as
 unhealthy. The status needs some of the facts as names and numbers, and shares the functions that
@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from standfastctl.cluster.files.layout import META
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.model import Cluster, Host, Voter
+from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import (
     NOT_ASKED,
     BrokerSeen,
@@ -26,12 +26,16 @@ from standfastctl.cluster.observed.seen import (
 from standfastctl.cluster.words import Places, few, listed
 
 TOPICS = 'kafka-topics.sh --bootstrap-server "$KAFKA" --describe'
-EVERY_VOTER = "journalctl -u zookeeper.service on every voter"
 BROKER = "journalctl -u kafka.service -u standfast-probe.service on {}"
 EVERY_BROKER = "journalctl -u kafka.service on every host"
 INTERNAL_REPLICAS, INTERNAL_MIN_ISR = 3, 2  # of Kafka's own topics
 
-# --- ZooKeeper ---
+# --- voters ---
+
+
+def every_voter(cluster: Cluster) -> str:
+    """Say where to look for a fault of the quorum."""
+    return f"journalctl -u {cluster.quorum.unit} on every voter"
 
 
 def leading(voters: Mapping[str, VoterSeen]) -> list[str]:
@@ -46,26 +50,26 @@ def ensemble(
     voter `but` may be ill. While voters change, the leader may still count one that leaves, and not
     yet one that joins.
     """
-    there = cluster.there(cluster.voters)
-    found = [f for name in there if name != but for f in serves(name, seen.get(name))]
+    there, where = cluster.there(cluster.members), every_voter(cluster)
+    found = [f for name in there if name != but for f in serves(cluster, name, seen.get(name))]
     leaders = leading(seen)
     if len(leaders) != 1:
         now = f"leaders: {', '.join(leaders) or 'none'}"
-        found.append(Finding("ensemble", "one leader", now, EVERY_VOTER))
+        found.append(Finding("ensemble", "one leader", now, where))
     for name in leaders:
-        every, here = _lines(cluster, cluster.voters), _lines(cluster, there)
+        every, here = set(cluster.members.values()), set(there.values())
         counted = (set(seen[name].members) or every) - (every - here)
         synced, others = seen[name].synced, len(counted & every) - 1
         least = others if but in (None, name) else others - 1
         if synced is None or not least <= synced < len(counted):
             why = f"{'unknown' if synced is None else synced} in sync"
-            found.append(Finding(name, f"{others} followers in sync with it", why, EVERY_VOTER))
+            found.append(Finding(name, f"{others} followers in sync with it", why, where))
     return found
 
 
-def serves(name: str, voter: VoterSeen | None) -> list[Finding]:
+def serves(cluster: Cluster, name: str, voter: VoterSeen | None) -> list[Finding]:
     """Return a finding if the voter `name` does not answer, or neither leads nor follows."""
-    where = f"journalctl -u zookeeper.service on {name}"
+    where = f"journalctl -u {cluster.quorum.unit} on {name}"
     if why := voter.complaint if voter else NOT_ASKED:
         return [Finding(name, "a voter that answers", why, where)]
     if voter and voter.state:
@@ -76,7 +80,7 @@ def serves(name: str, voter: VoterSeen | None) -> list[Finding]:
 
 def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
     """Return a finding if the voter `name` runs with another ensemble than the inventory's."""
-    expected, actual = _lines(cluster, cluster.voters), set(seen.members)
+    expected, actual = set(cluster.members.values()), set(seen.members)
     if expected == actual:
         return []
     lacks, more = (
@@ -88,15 +92,6 @@ def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
     ]
 
 
-def _lines(cluster: Cluster, voters: Mapping[str, Voter]) -> set[str]:
-    """Return the voters' `server.N=…` lines, as in ZooKeeper's configuration."""
-    ports = cluster.ports
-    return {
-        f"server.{v.zookeeper_id}={v.address}:{ports.zookeeper_peer}:{ports.zookeeper_election}"
-        for v in voters.values()
-    }
-
-
 # --- brokers ---
 
 
@@ -106,7 +101,7 @@ def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> lis
     """
     if seen.complaint:
         where = "standfastctl verify again once it serves"
-        return [Finding("brokers", "ZooKeeper's list of them", seen.complaint, where)]
+        return [Finding("brokers", f"{cluster.quorum.title}'s list of them", seen.complaint, where)]
     hosts = cluster.there(cluster.hosts).values()
     found = [f for h in hosts if h != but for f in registration(cluster, seen, h)]
     for number, address in strangers(cluster, seen).items():
@@ -139,25 +134,31 @@ def strangers(cluster: Cluster, seen: Registry) -> dict[int, str]:
 
 
 def has_controller(cluster: Cluster, seen: Registry) -> bool:
-    """Whether one of the inventory's brokers is the controller."""
-    return seen.controller in {host.broker_id for host in cluster.hosts.values()}
+    """Whether one of the inventory's machines has the active controller."""
+    return seen.controller in cluster.controller_ids.values()
 
 
 def one_cluster(
-    name: str, seen: Registry, meta_properties: Mapping[str, str], broker_id: int
+    cluster: Cluster, name: str, seen: Registry, meta_properties: Mapping[str, str], wanted: int
 ) -> list[Finding]:
     """Return a finding if the data on the host `name` belongs to another cluster or broker."""
-    why = "another broker's disk is mounted there, or ZooKeeper was wiped"
+    title = cluster.quorum.title
+    why = f"another broker's disk is mounted there, or {title} was wiped"
     where = f"{META} on {name}; never delete it: {why}"
     found = []
     known = seen.cluster_id or seen.complaint or "no cluster id"
     here = meta_properties.get("cluster.id") or "none"
     if here != known:
-        found.append(Finding("cluster id", f"{known}, as in ZooKeeper", here, where))
-    number = meta_properties.get("broker.id") or "none"
-    if number != str(broker_id):
-        found.append(Finding("broker id", str(broker_id), number, where))
+        found.append(Finding("cluster id", f"{known}, as in {title}", here, where))
+    number = broker_id(meta_properties) or "none"
+    if number != str(wanted):
+        found.append(Finding("broker id", str(wanted), number, where))
     return found
+
+
+def broker_id(meta_properties: Mapping[str, str]) -> str:
+    """Return the id in a broker's meta.properties, of either version; "" if there is none."""
+    return meta_properties.get("broker.id") or meta_properties.get("node.id", "")
 
 
 def answers(name: str, seen: BrokerSeen) -> list[Finding]:

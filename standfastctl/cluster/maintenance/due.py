@@ -6,13 +6,13 @@ from collections.abc import Iterable, Mapping
 
 from standfastctl.cluster.health.servers import leading
 from standfastctl.cluster.maintenance.needs import SHOWN, Needs
-from standfastctl.cluster.model import Cluster, Witness
+from standfastctl.cluster.model import CONTROLLER, Cluster, Witness
 from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
 from standfastctl.cluster.roll.due import MACHINE, PACKAGES, Due, Kind
 from standfastctl.cluster.words import few
 
 DAY = 86_400.0  # seconds within which an interrupted `fab reboot all` is resumed
-SERVERS = ("zookeeper", "kafka")
+SERVERS = ("zookeeper", CONTROLLER, "kafka")
 
 
 def reboots(seen: Snapshot, needs: Mapping[str, Needs], since: float) -> list[Due]:
@@ -69,7 +69,7 @@ def _whole(seen: Snapshot, host: str, service: str, kind: Kind, why: str) -> Due
 
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
     """Return the next step, or None. Reboots and restarts go before new installs. Witnesses go
-    first; the machine of ZooKeeper's leader goes late, and that of Kafka's controller last.
+    first; the machine of the voters' leader goes late, and that of Kafka's controller last.
     """
     machines, services = list(cluster.machines), [PACKAGES, MACHINE, *cluster.services]
 

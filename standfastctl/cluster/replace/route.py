@@ -70,7 +70,11 @@ def route(
     away = replace(cluster, without=frozenset({*cluster.without, *names, *outside}))
     voters = [name for name in losses.members(cluster, seen) if name in others]
     if ill := [
-        *(found for name in voters for found in health.serves(name, seen.voters.get(name))),
+        *(
+            found
+            for name in voters
+            for found in health.serves(cluster, name, seen.voters.get(name))
+        ),
         *health.registered(away, seen.registry),
         *(found for n in away.there(cluster.hosts) for found in health.answers(n, seen.broker(n))),
         *returned(cluster, seen.registry),

@@ -141,16 +141,16 @@ def _hidden(wanted: FileSet) -> list[str]:
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
     """Return the next of the steps `left`, or None if there are none.
 
-    Services that are down go first: the roll may cure them. Then come ZooKeeper's witnesses,
-    followers and leader; the brokers, the controller last; the aides; and the consumers, one by
-    one. Leader and controller are read from `seen` each time, because they change during a roll.
+    Services that are down go first: the roll may cure them. Then come the voters: witnesses,
+    followers and leader; the brokers, one that is the controller last; the aides; and the
+    consumers. Leader and controller are read from `seen` each time: they change during a roll.
     """
     machines = list(cluster.machines)
-    controller = seen.registry.controller
+    controller, voters = seen.registry.controller, cluster.quorum.service
 
     def rank(step: Due) -> tuple[object, ...]:
         host = cluster.machines[step.host]
-        if step.service == "zookeeper":
+        if step.service == voters:
             last = step.host in leading(seen.voters)
         else:
             number = getattr(host, "broker_id", None)
@@ -159,7 +159,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
             not step.down,
             cluster.services.index(step.service),
             last,
-            step.service == "zookeeper" and not isinstance(host, Witness),
+            step.service == voters and not isinstance(host, Witness),
             machines.index(step.host),
         )
 

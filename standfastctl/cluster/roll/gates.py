@@ -33,7 +33,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         shown = f"{survivor(cluster, stand)} takes, or took, writes alone"
         found.append(Finding("cluster", "no last stand", shown, where))
     if of := narrowed(seen.machines.values()):
-        shown = f"ZooKeeper's ensemble is narrowed to {listed(inside(cluster, of))}"
+        shown = f"{cluster.quorum.title}'s ensemble is narrowed to {listed(inside(cluster, of))}"
         found.append(
             Finding("ensemble", "all of its voters", shown, "standfastctl rejoin, one by one")
         )
@@ -42,8 +42,8 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     found += disks(cluster, seen, [step.host] if step.down else cluster.present)
     if step.down:
         # A stopped service cannot get worse, and the other services may be waiting for it.
-        return found + (_quorum(seen) if step.service == "kafka" else [])
-    mine = step.host if whole or step.service == "zookeeper" else None
+        return found + (_quorum(cluster, seen) if step.service == "kafka" else [])
+    mine = step.host if whole or step.service == cluster.quorum.service else None
     found += health.ensemble(cluster, seen.voters, but=mine)
     if harm := waits(cluster, seen.topics, step.host, step.service):
         where = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
@@ -144,10 +144,10 @@ def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> li
     return [Finding(consumer, "the same consumer on another host", "none runs", where)]
 
 
-def _quorum(seen: Snapshot) -> list[Finding]:
+def _quorum(cluster: Cluster, seen: Snapshot) -> list[Finding]:
     if health.leading(seen.voters):
         return []
-    where = f"{health.EVERY_VOTER}: a majority must run"
+    where = f"{health.every_voter(cluster)}: a majority must run"
     return [Finding("ensemble", "a quorum with a leader", "none", where)]
 
 
@@ -163,9 +163,10 @@ def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[
     if found:
         return found
     found = runs(seen.machines[step.host], step)
-    if step.service == "zookeeper":
+    if step.service == cluster.quorum.service:
         voter = seen.voter(step.host)
-        found += health.serves(step.host, voter) or health.membership(cluster, step.host, voter)
+        ill = health.serves(cluster, step.host, voter)
+        found += ill or health.membership(cluster, step.host, voter)
     elif step.service == "kafka":
         found += _rejoined(cluster, seen, cluster.hosts[step.host])
     elif step.service in cluster.consumers and not seen.topics.complaint:

@@ -10,7 +10,7 @@ from standfastctl.cluster.observed.seen import Registry, TopicsSeen
 from standfastctl.cluster.roll.due import MACHINE, PACKAGES, WHOLE
 from standfastctl.cluster.words import listed
 
-VOTES = "ZooKeeper would have no quorum meanwhile"
+VOTES = "{} would have no quorum meanwhile"
 COPIES = "partitions would have fewer copies than a write needs meanwhile"
 
 
@@ -21,10 +21,10 @@ def waits(cluster: Cluster, topics: TopicsSeen, name: str, service: str) -> str:
     if not cluster.without:
         return ""
     whole = service in WHOLE
-    if name in cluster.voters and (whole or service == "zookeeper"):
+    if name in cluster.voters and (whole or service == cluster.quorum.service):
         left = cluster.voters.keys() - cluster.without - {name}
         if 2 * len(left) <= len(cluster.voters):
-            return VOTES
+            return VOTES.format(cluster.quorum.title)
     if name in cluster.hosts and (whole or service == "kafka"):
         own, dead = cluster.hosts[name].broker_id, cluster.dead_brokers
         copies = (

@@ -77,19 +77,20 @@ def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
 
 
 def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Report a ZooKeeper without a leader: no failover happens, and nothing can be changed."""
+    """Report voters without a leader: no failover happens, and nothing can be changed."""
     if explain.led:
         return []
     voters = members(cluster, seen)
     most = len(voters)
     answer = sum(not v.complaint for name, v in seen.voters.items() if name in voters)
-    what = f"ZooKeeper has no quorum: {answer} of {most} voters answer, {most // 2 + 1} must"
+    title, service = cluster.quorum.title, cluster.quorum.service
+    what = f"{title} has no quorum: {answer} of {most} voters answer, {most // 2 + 1} must"
     here = [name for name in cluster.voters if name not in explain.away]
-    mends = [cause.do for cause in explain.together("zookeeper", here, explain.voter)]
+    mends = [cause.do for cause in explain.together(service, here, explain.voter)]
     first, _ = way_back(cluster, seen, explain)
     mends += [cause.do for cause in first]
-    do = mends[0] if mends else f"standfastctl status --watch; or else {health.EVERY_VOTER}"
-    # A new producer gets its producer id from ZooKeeper.
+    do = next(iter(mends), f"standfastctl status --watch; or else {health.every_voter(cluster)}")
+    # A new producer gets its producer id from the quorum.
     return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
 
 
@@ -157,12 +158,13 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     if not explain.led:
         return []  # quorum() says so
     of = narrowed(seen.machines.values())
+    title, service, unit = cluster.quorum.title, cluster.quorum.service, cluster.quorum.unit
     voters = members(cluster, seen)
     here = [name for name in voters if name not in explain.away]
-    found = explain.together("zookeeper", here, explain.voter)
+    found = explain.together(service, here, explain.voter)
     marked = [name for name in here if name in seen.machines and seen.machines[name].left_out]
     if marked and not of:
-        what = f"ZooKeeper on {listed(marked)} is still held back by a last stand that is over"
+        what = f"{title} on {listed(marked)} is still held back by a last stand that is over"
         found.insert(0, Cause(what, f"standfast ensemble whole on {listed(marked)}, as root"))
     others = len(voters) - 1
     silent = sum(explain.voter(name) is not None for name in voters)
@@ -171,19 +173,19 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         synced = seen.voters[name].synced
         if synced is None or synced < others - silent:
             count = "an unknown number" if synced is None else synced
-            what = f"ZooKeeper's leader {name} has {count} of {others} followers in sync"
-            found.append(Cause(what, "journalctl -u zookeeper.service on the followers"))
+            what = f"{title}'s leader {name} has {count} of {others} followers in sync"
+            found.append(Cause(what, f"journalctl -u {unit} on the followers"))
     if len(leaders) > 1:
-        what = f"{listed(leaders)} both say that they lead ZooKeeper"
-        found.append(Cause(what, f"journalctl -u zookeeper.service on {listed(leaders)}"))
+        what = f"{listed(leaders)} both say that they lead {title}"
+        found.append(Cause(what, f"journalctl -u {unit} on {listed(leaders)}"))
     apart = [
         name
         for name, voter in seen.voters.items()
         if voter.state and not of and health.membership(cluster, name, voter)
-        if (name, "zookeeper") not in explain.steps  # otherwise the roll mends it
+        if (name, service) not in explain.steps  # otherwise the roll mends it
     ]
     if apart:
-        what = f"ZooKeeper on {listed(apart)} counts other voters than the inventory's"
+        what = f"{title} on {listed(apart)} counts other voters than the inventory's"
         found.append(Cause(what, "standfastctl move-voter"))
     return found
 
@@ -226,8 +228,8 @@ def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) 
     ]
     again = f"standfastctl status again; {health.EVERY_BROKER}"
     if explain.led and seen.registry.complaint:
-        what = f"what ZooKeeper holds could not be read: {seen.registry.complaint}"
-        found.append(Cause(what, "standfastctl status again; journalctl -u zookeeper.service"))
+        what = f"what {cluster.quorum.title} holds could not be read: {seen.registry.complaint}"
+        found.append(Cause(what, f"standfastctl status again; journalctl -u {cluster.quorum.unit}"))
     if not any(not broker.complaint for broker in seen.brokers.values()):
         return found  # nobody to ask: the brokers' own causes say so
     if not writes.known:

@@ -82,7 +82,7 @@ class Explain:
         if broker.complaint:
             return self._service(name, "kafka", "kafka.service", _silence(broker.complaint))
         if not lives(self.cluster, self.seen, name):
-            why = "is not registered in ZooKeeper"
+            why = f"is not registered in {self.cluster.quorum.title}"
             return self._service(name, "kafka", "kafka.service", why)
         hosts = self.cluster.hosts
         known = {hosts[n].broker_id for n in hosts if lives(self.cluster, self.seen, n)}
@@ -97,7 +97,7 @@ class Explain:
         if voter.state or (not voter.complaint and not self.led):
             return None  # it is looking for a leader: the fault is with the missing voters
         why = _silence(voter.complaint) if voter.complaint else "serves nobody"
-        return self._service(name, "zookeeper", "zookeeper.service", why)
+        return self._service(name, self.cluster.quorum.service, self.cluster.quorum.unit, why)
 
     def unit(self, name: str, service: str, unit: str) -> Down | None:
         """Say why a unit is not active; None if it is, or if the machine was not seen."""
@@ -180,12 +180,10 @@ def serves(seen: Snapshot) -> bool:
 
 def unreached(cluster: Cluster) -> str:
     """Return the complaint about a controller that reaches the machines by SSH only."""
-    ports = cluster.ports
-    return (
-        f"this controller reaches neither Kafka ({ports.kafka}) nor ZooKeeper ({ports.zookeeper})"
-    )
+    port, quorum = cluster.ports.kafka, cluster.quorum
+    return f"this controller reaches neither Kafka ({port}) nor {quorum.title} ({quorum.port})"
 
 
 def open_ports(cluster: Cluster) -> str:
-    """Return the remedy for a controller that reaches neither Kafka nor ZooKeeper."""
-    return f"open ports {cluster.ports.kafka} and {cluster.ports.zookeeper} from here to every host"
+    """Return the remedy for a controller that reaches neither Kafka nor the voters."""
+    return f"open ports {cluster.ports.kafka} and {cluster.quorum.port} from here to every host"

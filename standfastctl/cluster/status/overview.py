@@ -65,7 +65,8 @@ class HostView:
 
     address: str
     unasked: str  # why the machine did not answer over SSH; "" if it did
-    zookeeper: str | None  # "leader", "follower", "" (serves nobody); None: no answer, or no voter
+    # Its voter, of either kind: "leader", "follower", "" (serves nobody); None: no answer or voter.
+    zookeeper: str | None
     voter: bool = True
     broker: bool = False
     registered: bool | None = None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.status.explain import Cause
 from standfastctl.cluster.words import listed
@@ -13,11 +14,12 @@ LONGER = (
 )
 
 
-def unseen(seen: Snapshot) -> list[Cause]:
+def unseen(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """Return one cause that names all of it, or none."""
+    service = cluster.quorum.service
     complaints = {
         **seen.unasked,
-        **{f"zookeeper on {name}": voter.complaint for name, voter in seen.voters.items()},
+        **{f"{service} on {name}": voter.complaint for name, voter in seen.voters.items()},
         **{f"kafka on {name}": broker.complaint for name, broker in seen.brokers.items()},
         "the registered brokers": seen.registry.complaint,
         "the topics": seen.topics.complaint,

@@ -79,7 +79,9 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
             "down", "nothing was deployed here", (Cause(what, "standfastctl deploy", "down"),)
         )
     if undecided(seen, explain.gone):
-        return Verdict("degraded", "not everything answered in time", (*unseen(seen),), True)
+        return Verdict(
+            "degraded", "not everything answered in time", (*unseen(cluster, seen),), True
+        )
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
     locked_out = certificates(seen) or authority.causes(cluster, seen)
     if running and not serves(seen) and not seen.by and not locked_out:
@@ -111,10 +113,10 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     word = f"{word}, but {behind}" if late else word
     if lost and not late and lost == unasked(cluster, seen, writes, explain):
         word = f"no fault was seen, but not everything could be asked; {word}"
-        return Verdict("degraded", word, (*unseen(seen), *found), True)
+        return Verdict("degraded", word, (*unseen(cluster, seen), *found), True)
     if lost or not writes.known:
         return Verdict("degraded", f"one more machine may not die; {word}", found)
     if late:
         return Verdict("degraded", word, found)
-    good = "all replicas are in sync, all of ZooKeeper's voters follow its leader"
+    good = f"all replicas are in sync, all of {cluster.quorum.title}'s voters follow its leader"
     return Verdict("full", good, found)

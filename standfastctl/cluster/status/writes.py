@@ -86,9 +86,7 @@ class Writes:
 
 
 def lives(cluster: Cluster, seen: Snapshot, name: str) -> bool:
-    """Whether a host's broker is registered in ZooKeeper or, if ZooKeeper cannot be asked, whether
-    the broker answers.
-    """
+    """Whether a host's broker is registered or, if the voters cannot be asked, answers."""
     if not seen.registry.complaint:
         return cluster.hosts[name].broker_id in seen.registry.brokers
     return not seen.broker(name).complaint

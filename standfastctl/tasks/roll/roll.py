@@ -14,7 +14,7 @@ from contextlib import contextmanager
 
 from standfastctl import connect
 from standfastctl.cluster.files.render import FileSet
-from standfastctl.cluster.model import UNITS, Cluster
+from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import SetSeen, Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.plan import last_stand
@@ -55,7 +55,8 @@ def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
         services |= set(cluster.consumers)
     unknown = sorted(words - hosts - services - {"consumers"})
     if unknown:
-        known = ", ".join([*cluster.present, *UNITS, "consumers"])
+        own = [name for name in cluster.services if name not in cluster.consumers]
+        known = ", ".join([*cluster.present, *own, "consumers"])
         connect.die(f"roll: --only {unknown[0]}: no such host or service; there are {known}", 2)
     return lambda s: (not hosts or s.host in hosts) and (not services or s.service in services)
 

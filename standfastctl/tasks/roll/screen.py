@@ -15,7 +15,7 @@ from rich.live import Live
 from rich.table import Table
 from rich.text import Text
 
-from standfastctl.cluster.model import AIDES
+from standfastctl.cluster.model import AIDES, CONTROLLER
 from standfastctl.cluster.roll.due import MACHINE, PACKAGES, Due, Kind
 from standfastctl.tasks import console
 
@@ -30,6 +30,7 @@ QUICK = ("apply", "confirm")  # kinds of steps that restart nothing
 # Seconds per step if no earlier roll was timed, as measured with three hosts on two cores.
 USUAL = {
     "zookeeper": 9.0,
+    CONTROLLER: 12.0,
     "kafka": 16.0,
     MACHINE: 90.0,
     PACKAGES: 60.0,

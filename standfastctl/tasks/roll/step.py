@@ -16,7 +16,7 @@ from standfast import clients
 from standfastctl import connect
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.model import AIDES, Cluster
+from standfastctl.cluster.model import AIDES, CONTROLLER, Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll import commands, gates
@@ -33,7 +33,7 @@ EVERY = 1.0  # seconds between two looks
 KNOCKS = 4  # looks that may be skipped in a row while a server's port is closed
 READS = 3600.0  # seconds that a start gate may read the log; the usual wait starts after that
 # How many looks in a row must be healthy, by service.
-IN_A_ROW = {"zookeeper": 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
+IN_A_ROW = {"zookeeper": 3, CONTROLLER: 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
 CONSUMER_IN_A_ROW = 2
 CRASHES = 2  # restarts by systemd after which the roll stops waiting for a process
 DOING = {
@@ -48,7 +48,7 @@ AROUND = (*SERVERS, "groups")
 # Each query costs the servers a TLS handshake, so a look asks only what the gates read. By service:
 # the parts needed to judge the process itself, and those needed to judge the rest.
 ASKED = {
-    "zookeeper": (("machines", "voters"), SERVERS),
+    **dict.fromkeys(("zookeeper", CONTROLLER), (("machines", "voters"), SERVERS)),
     "kafka": (("machines", "registry", "brokers", "topics"), AROUND),
     **dict.fromkeys(AIDES, (("machines",), ("machines",))),
 }
@@ -219,8 +219,8 @@ class Stepper:
         """Wait until a starting voter has opened its port, for KNOCKS looks' time at most. A
         connection attempt costs nothing, whereas a look takes CPU from the server.
         """
-        port, until = self.cluster.ports.zookeeper, time.monotonic() + KNOCKS * EVERY
-        while step.service == "zookeeper" and time.monotonic() < until:
+        port, until = self.cluster.quorum.port, time.monotonic() + KNOCKS * EVERY
+        while step.service == self.cluster.quorum.service and time.monotonic() < until:
             with suppress(OSError):
                 clients.connection(f"{self.cluster.nodes[step.host].address}:{port}", EVERY).close()
                 return

@@ -106,7 +106,7 @@ def _hosts(status: Status, width: int) -> list[RenderableType]:
 
 def _rows(status: Status) -> list[tuple[str, Cell]]:
     rows: list[tuple[str, Cell]] = [
-        ("ZooKeeper", lambda v: _voter(v) if v.voter else Text()),
+        (status.cluster.quorum.title, lambda v: _voter(v) if v.voter else Text()),
         ("Kafka", _of_broker(_broker)),
         ("controller", _of_broker(lambda v: Text("yes" if v.controller else ""))),
         ("leads", _of_broker(lambda v: _number(v.leads))),
@@ -114,7 +114,9 @@ def _rows(status: Status) -> list[tuple[str, Cell]]:
         ("disk days left", _of_broker(_disk)),
         (UPTIME, lambda _: Text()),
     ]
-    return rows + [(f"  {_label(names)}", _service(*names)) for names in _together(status)]
+    return rows + [
+        (f"  {_label(names)}", _service(status.cluster, *names)) for names in _together(status)
+    ]
 
 
 def _label(names: tuple[str, ...]) -> str:
@@ -124,7 +126,7 @@ def _label(names: tuple[str, ...]) -> str:
 def _together(status: Status) -> list[tuple[str, ...]]:
     """Group the services into rows. The aides share a row if they look alike on each machine."""
     views = status.overview.hosts.values()
-    said = [{_service(name)(view).plain for name in AIDES} - {""} for view in views]
+    said = [{_service(status.cluster, name)(view).plain for name in AIDES} - {""} for view in views]
     aides = {name: AIDES for name in AIDES if all(len(words) < 2 for words in said)}
     return list(dict.fromkeys(aides.get(name, (name,)) for name in status.cluster.services))
 
@@ -134,7 +136,7 @@ def _of_broker(cell: Cell) -> Cell:
     return lambda view: cell(view) if view.broker else Text()
 
 
-def _service(*names: str) -> Cell:
+def _service(cluster: Cluster, *names: str) -> Cell:
     """Return the cell for services that share a row: their uptime and restarts."""
 
     def cell(view: HostView) -> Text:
@@ -142,7 +144,7 @@ def _service(*names: str) -> Cell:
         if found is not None:
             return process(found)
         expected = any(
-            view.voter if name == "zookeeper" else view.broker or name in WITNESSED
+            view.voter if name == cluster.quorum.service else view.broker or name in WITNESSED
             for name in names
         )
         return UNKNOWN if view.unasked and expected else Text()

@@ -48,7 +48,7 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
     # A voter that joins or leaves in an interrupted step need not serve.
     steady = frozenset.intersection(*running)
     for name, node in everybody.voters.items():
-        ill = health.serves(name, seen.voters.get(name))
+        ill = health.serves(cluster, name, seen.voters.get(name))
         if ill and (node.zookeeper_id, node.address) in steady:
             return Refused(str(ill[0]), "standfastctl status: mend that first")
     wanted = voters_of(cluster)

@@ -37,7 +37,7 @@ def test_a_healthy_cluster_has_no_finding() -> None:
     assert all(health.membership(cluster, name, seen) == [] for name, seen in voters().items())
     assert health.registered(cluster, registry()) == []
     meta = {"cluster.id": "abc", "broker.id": "1"}
-    assert health.one_cluster("kafka1", registry(), meta, 1) == []
+    assert health.one_cluster(lab(), "kafka1", registry(), meta, 1) == []
     assert health.knows_all(cluster, "kafka1", BrokerSeen(registry().brokers)) == []
     for predicate in (health.whole, health.writable, health.preferred):
         assert predicate(topics()) == []
@@ -109,11 +109,11 @@ def test_a_zookeeper_that_does_not_say_its_brokers_is_no_healthy_one() -> None:
     ],
 )
 def test_a_disk_of_another_cluster_or_broker_is_seen(meta: dict[str, str], expected: str) -> None:
-    assert expected in said(health.one_cluster("kafka1", registry(), meta, 1))
+    assert expected in said(health.one_cluster(lab(), "kafka1", registry(), meta, 1))
 
 
 def test_an_empty_disk_and_a_wiped_zookeeper_do_not_count_as_one_cluster() -> None:
-    assert health.one_cluster("kafka1", Registry(), {"broker.id": "1"}, 1)
+    assert health.one_cluster(lab(), "kafka1", Registry(), {"broker.id": "1"}, 1)
 
 
 def test_a_broker_that_does_not_answer_or_lacks_another_is_seen() -> None:
