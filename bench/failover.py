@@ -219,7 +219,7 @@ class Turn:
 
     def ranked(self, stream: Stream) -> list[str]:
         """The hosts, the controller's first."""
-        controller = wait_until(lambda: stream.seen.brokers().controller, LONG, "a controller")
+        controller = wait_until(stream.seen.controller, LONG, "a controller")
         return sorted(self.alive, key=lambda host: host != controller)
 
     def leader(self) -> str:

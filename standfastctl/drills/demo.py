@@ -257,7 +257,7 @@ class Demo:
     def controller(self) -> str:
         """The machine whose broker is the controller."""
         seen, what = self.stream.seen, "the cluster to have a controller"
-        return wait_until(lambda: seen.brokers().controller or "", LONG, what)
+        return wait_until(seen.controller, LONG, what)
 
     def felt(self) -> str:
         """Return a phrase: how long acknowledgements paused at the last fault."""

@@ -57,6 +57,7 @@ class Ground:
     def __init__(self, cluster: Cluster, lab: Lab, stream: Stream, file: Path, say: Any) -> None:
         """`say` is called with each finished Entry, after the entry was appended to `file`."""
         self.cluster, self.lab, self.stream = cluster, lab, stream
+        self.voters = stream.seen.voters
         self.entries: list[Entry] = []
         self._units: dict[str, list[str]] = {}
         self._file, self._say, self._lock = file, say, threading.Lock()
@@ -106,13 +107,13 @@ class Ground:
     # --- what is known ---
 
     def aims(self) -> dict[str, str]:
-        """Return the hosts that are controller, zookeeper leader and coordinator now, by role."""
+        """Return the machines that are controller, voters' leader and coordinator now, by role."""
         found: dict[str, str] = {}
-        for name, ask in (
-            ("controller", lambda: self.stream.seen.brokers().controller or ""),
-            ("zookeeper leader", self.zookeeper_leader),
-            ("coordinator", lambda: self.coordinator(next(iter(self.stream.collectors)))),
-        ):
+        for name, ask in {
+            "controller": self.stream.seen.controller,
+            self.voters.leading: self.voters.leader,
+            "coordinator": lambda: self.coordinator(next(iter(self.stream.collectors))),
+        }.items():
             try:
                 found[name] = ask()
             except OSError:
@@ -120,48 +121,25 @@ class Ground:
         return {name: host for name, host in found.items() if host}
 
     def aimed(self, targets: Iterable[str]) -> list[str]:
-        """Return the targets' roles just now: controller, zookeeper leader, coordinator."""
+        """Return the targets' roles just now, as `aims` names them."""
         targets = set(targets)
         return [aim for aim, host in self.aims().items() if host in targets]
 
-    def zookeeper_leader(self) -> str:
-        """The voter that leads; "" where none says so."""
-        for name, voter in self.cluster.voters.items():
-            try:
-                answer = connect.zookeeper_answer(
-                    f"{voter.address}:{self.cluster.ports.zookeeper}", "srvr", 1.0
-                )
-            except OSError:
-                continue
-            if "Mode: leader" in answer:
-                return name
-        return ""
-
     def lead_on_a_host(self) -> None:
-        """If a witness leads ZooKeeper, stop the witnesses' voters until a host leads.
-
-        The voter with the highest number wins, so the leader is usually a witness.
-        """
-        resting = list(self.cluster.witnesses)
-        if self.zookeeper_leader() not in resting:
+        """If a witness leads the voters, stop the witnesses' voters until a host leads."""
+        resting, unit = list(self.cluster.witnesses), self.cluster.quorum.unit
+        if wait_until(self.voters.leader, LONG, "a voter to lead", every=0.5) not in resting:
             return
 
         def host_leads() -> bool:
-            return self.zookeeper_leader() in self.cluster.hosts
-
-        def all_serve() -> bool:
-            ports = self.cluster.ports
-            return all(
-                "Mode: " in connect.zookeeper_answer(f"{voter.address}:{ports.zookeeper}", "srvr")
-                for voter in self.cluster.voters.values()
-            )
+            return self.voters.leader() in self.cluster.hosts
 
         try:
-            connect.each(resting, lambda name: self.run(name, "systemctl stop zookeeper", 60))
-            wait_until(host_leads, LONG, "a host to lead ZooKeeper", every=0.5)
+            connect.each(resting, lambda name: self.run(name, f"systemctl stop {unit}", 60))
+            wait_until(host_leads, LONG, "a host to lead the voters", every=0.5)
         finally:
-            connect.each(resting, lambda name: self.run(name, "systemctl start zookeeper", 60))
-        wait_until(all_serve, LONG, "every voter to serve", every=0.5)
+            connect.each(resting, lambda name: self.run(name, f"systemctl start {unit}", 60))
+        self.voting()
         self.flows()
 
     def coordinator(self, group: str) -> str:
@@ -173,6 +151,16 @@ class Ground:
     def in_sync(self, seconds: float = LONG) -> None:
         """Wait until every broker is there and every replica in sync, whoever leads."""
         self.stream.in_sync(seconds)
+
+    def voting(self, seconds: float = LONG) -> None:
+        """Wait until every voter leads or follows."""
+
+        def look() -> bool:
+            if idle := self.voters.idle():
+                raise NotYet(f"not those of {', '.join(idle)}")
+            return True
+
+        wait_until(look, seconds, "every voter to serve", every=0.5)
 
     def min_isr(self, seconds: float = LONG) -> None:
         """Wait until no guardian's last stand is in force any more."""

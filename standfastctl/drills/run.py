@@ -159,7 +159,7 @@ class Run:
         if recorder:
             self._tried("the recorder", recorder.stop)
         self._tried("the segments' size", lambda: self._small_segments(False))
-        self._say("reading the log, comparing the replicas' logs and ZooKeeper's trees")
+        self._say("reading the log, comparing the replicas' logs and the voters' metadata")
         self._tried("the log", self._read_log)
         compared = self._tried("the copies", lambda: copies.compare(self.cluster))
         if compared is not None:

@@ -162,7 +162,7 @@ class _View:
         if name not in brokers.alive:
             return Text("gone", "bold red")
         words = f"leads {brokers.leads(name)} partitions"
-        if brokers.controller == name:
+        if self.watch.sight.controller == name:
             words += ", controller"
         behind = brokers.lagging(name)
         return (

@@ -19,6 +19,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.observed.seen import TopicsSeen
 from standfastctl.cluster.words import Places, listed
+from standfastctl.drills.voters import voters_of
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer
@@ -41,7 +42,6 @@ class Brokers:
 
     ids: Mapping[str, int] = field(default_factory=dict)
     alive: tuple[str, ...] = ()
-    controller: str | None = None
     topics: TopicsSeen = field(default_factory=TopicsSeen)
 
     def leads(self, host: str) -> int:
@@ -71,13 +71,13 @@ class Seen:
         if not logger.handlers:
             logger.addHandler(logging.FileHandler(log))
             logger.propagate = False
-        self._cluster = cluster
+        self._cluster, self.voters = cluster, voters_of(cluster)
         self._names = {host.broker_id: name for name, host in cluster.hosts.items()}
         self._admin = connect.admin(cluster)
         self._groups: dict[str, Consumer] = {}
 
     def brokers(self) -> Brokers:
-        """Return the live brokers, the controller, and each partition's leader and replicas."""
+        """Return the live brokers, and each partition's leader and replicas."""
         from confluent_kafka import KafkaException
 
         try:
@@ -90,7 +90,11 @@ class Seen:
             topics = replace(topics, complaint=f"not known yet: {listed(sorted(unknown))}")
         ids = {name: number for number, name in self._names.items()}
         alive = tuple(name for name, number in ids.items() if number in found.brokers)
-        return Brokers(ids, alive, self._names.get(found.controller_id), topics)
+        return Brokers(ids, alive, topics)
+
+    def controller(self) -> str:
+        """Return the machine of Kafka's controller; "" if there is none."""
+        return self.voters.controller(self._admin)
 
     def last_stand(self) -> bool:
         """Whether the guardians' record says that one broker takes writes alone."""

@@ -20,6 +20,7 @@ class Sight:
 
     machines: Mapping[str, str] = field(default_factory=dict)  # running, off …
     brokers: Brokers = field(default_factory=Brokers)
+    controller: str = ""  # its machine
     positions: Mapping[str, Mapping[int, int]] = field(default_factory=dict)  # by collector
 
 
@@ -48,8 +49,9 @@ class Watch(threading.Thread):
             self.sight = replace(self.sight, machines={})
         try:
             self.sight = replace(self.sight, brokers=self._seen.brokers())
+            self.sight = replace(self.sight, controller=self._seen.controller())
         except OSError:
-            self.sight = replace(self.sight, brokers=Brokers())
+            self.sight = replace(self.sight, brokers=Brokers(), controller="")
         for name in self._collectors:
             if self._end.is_set():
                 return

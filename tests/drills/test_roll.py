@@ -187,8 +187,8 @@ def test_a_roll_goes_on_though_brokers_and_its_controller_die(
     changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__heap="97M")
     with flowing(cluster, "roll-faults", LITTLE) as stream:
         staged(changed)
-        controller = stream.seen.brokers().controller
-        assert controller is not None
+        controller = stream.seen.controller()
+        assert controller
         with Running(changed, "roll", "--yes") as rolling:
             rolling.says(": restarting it", LONG)
             second = roll(changed)

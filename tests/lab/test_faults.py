@@ -116,7 +116,7 @@ def test_a_brokers_kill_9_is_over_before_its_session_ends(
     host itself: nobody waited for the session.
     """
     for _ in range(3):  # on a machine that stands still for seconds ZooKeeper may not hear of it
-        was = stream.seen.brokers().controller
+        was = stream.seen.controller()
         any_host = sorted(cluster.hosts, key=lambda host: host != was)[place]
         expected = f"deregistered broker {cluster.hosts[any_host].broker_id}"
         with starts_cheaper(cluster, any_host, "kafka"):
@@ -182,7 +182,7 @@ def apart(cluster: Cluster, stream: Stream) -> dict[str, str]:
     """A broker, a ZooKeeper and a collector, each on a machine of its own; the controller is none
     of them.
     """
-    controller = stream.seen.brokers().controller
+    controller = stream.seen.controller()
     broker, collecting, *_ = [host for host in cluster.hosts if host != controller]
     voter = next(iter(cluster.witnesses or [controller or ""]))
     return {

@@ -12,12 +12,11 @@ from __future__ import annotations
 import shlex
 import time
 
-from standfastctl import connect
 from standfastctl.cluster.files.layout import DATA, KAFKA, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
 from standfastctl.drills.faults.machines import back
 from standfastctl.drills.ground import Entry, Ground
 from standfastctl.drills.plan import Planned
-from standfastctl.drills.wait import NotYet, now, wait_until
+from standfastctl.drills.wait import now
 from standfastctl.lab import badsector
 
 # Chooses the largest file of a kind, in a topic or in one partition, and a byte of it. Prints both,
@@ -96,7 +95,7 @@ def damaged(it: Ground, planned: Planned) -> None:
         finally:
             it.run(host, f"systemctl start --no-block {service}")
         try:
-            _mended(it, host)
+            _mended(it)
         finally:
             it.run(host, f"{badsector.GONE}; true")
 
@@ -116,7 +115,7 @@ def with_power(it: Ground, planned: Planned) -> None:
             time.sleep(ALONE)
             it.boot(others, entry)
             it.flows()
-            _mended(it, host)
+            _mended(it)
     finally:
         back(it, list(planned.targets), f"after: {planned.kind}")
 
@@ -134,25 +133,16 @@ def everywhere(it: Ground, planned: Planned) -> None:
             it.cut(*planned.targets)
             it.boot(planned.targets, entry)
             it.flows()
-            for host in planned.targets:
-                _mended(it, host)
+            _mended(it)
     finally:
         back(it, list(planned.targets), f"after: {planned.kind}")
 
 
-def _mended(it: Ground, host: str) -> None:
+def _mended(it: Ground) -> None:
     it.running()
     it.in_sync()
     it.flows()
-
-    def follows() -> bool:
-        voter = it.cluster.voters[host]
-        answer = connect.zookeeper_answer(f"{voter.address}:{it.cluster.ports.zookeeper}", "srvr")
-        if "Mode: " not in answer:
-            raise NotYet("it serves nobody")
-        return True
-
-    wait_until(follows, 60, f"the ZooKeeper of {host} to serve", every=0.5)
+    it.voting(60)
 
 
 def _damage(it: Ground, host: str, service: str, what: str, entry: Entry) -> None:
@@ -189,7 +179,7 @@ def last_resort(it: Ground) -> list[str]:
             if service == "kafka" and it.stream.seen.brokers().lacks(but=host):
                 done.append(f"{host}: {service} is {state}, and the others are not whole: left")
                 continue
-            if service == "zookeeper" and not it.zookeeper_leader():
+            if service == "zookeeper" and not it.voters.leader():
                 done.append(f"{host}: {service} is {state}, and no other leads: left")
                 continue
             gone = f"{ZOOKEEPER}/*/version-2" if service == "zookeeper" else f"{DATA}/*"

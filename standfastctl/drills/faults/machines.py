@@ -214,7 +214,7 @@ def targets_of(it: Ground, planned: Planned) -> list[str]:
     targets = list(planned.targets)
     if not planned.aim:
         return targets
-    if planned.aim == "zookeeper leader":
+    if planned.aim == it.voters.leading:
         it.lead_on_a_host()
     host = it.aims().get(planned.aim, "")
     if host not in it.cluster.hosts:
@@ -239,4 +239,4 @@ def witness_death(it: Ground, planned: Planned) -> None:
         finally:
             it.boot(planned.targets, entry)
         for name in planned.targets:
-            hosts.restarted(it.cluster, name, it.cluster.units(name)["zookeeper"], -1)
+            hosts.restarted(it.cluster, name, it.cluster.quorum.unit, -1)

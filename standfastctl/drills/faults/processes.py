@@ -79,7 +79,7 @@ def _begin(it: Ground, entry: Entry, planned: Planned) -> tuple[str, int]:
 
     what = f"{unit} to run on {host}"
     before = wait_until(lambda: hosts.unit(it.cluster, host, unit).pid, 60, what)
-    if planned.unit in ("kafka", "zookeeper"):
+    if planned.unit in ("kafka", it.cluster.quorum.service):
         entry.aimed = it.aimed(planned.targets)
     if planned.together:
         entry.say(f"with {planned.together} at the same time")

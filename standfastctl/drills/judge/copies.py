@@ -6,48 +6,17 @@ Only topics without compaction are compared. Each broker cleans a compacted topi
 
 from __future__ import annotations
 
-import hashlib
-import json
-import shlex
 import time
 from collections.abc import Mapping
 from typing import Any
 
-from standfast import clients
-from standfast.servers import registered
-from standfastctl import connect
-from standfastctl.cluster.files.layout import DATA, PROGRAMS
+from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.system.shell import python
+from standfastctl.drills.digests import Copies, digests
+from standfastctl.drills.voters import voters_of
 from standfastctl.queries import ask
 
-LIBRARIES = f"{PROGRAMS}/host/current/lib"
-SECONDS = 120.0
 TRIES = 4
-MOST = 5  # paths that are named
-# Run by a host's own Python with the gate's own reader. argv: the data directory, and as JSON by
-# partition the offsets between which to compare (none: from the first to the last).
-LOOK = """
-import hashlib, json, sys
-from pathlib import Path
-from standfast.on_disk.segments import Damaged, batches, segments
-data, wanted = Path(sys.argv[1]), json.loads(sys.argv[2])
-found = {}
-for name, (least, most) in wanted.items():
-    digest, first, end, damage = hashlib.sha256(), None, 0, ""
-    try:
-        for path in segments(data / name):
-            for batch in batches(path):
-                first = batch.base if first is None else first
-                end = batch.last + 1
-                if least <= batch.base and (most is None or end <= most):
-                    digest.update(b"%d %d %d;" % (batch.base, batch.last, batch.crc))
-    except (Damaged, OSError) as error:
-        damage = f"{path.name}: {error}"
-    found[name] = {"first": first, "end": end, "digest": digest.hexdigest(), "damage": damage}
-print(json.dumps(found))
-"""
-Copies = dict[str, dict[str, Any]]  # by partition, by host
 
 
 def compare(cluster: Cluster) -> dict[str, Any]:
@@ -59,7 +28,7 @@ def compare(cluster: Cluster) -> dict[str, Any]:
     topics, skipped = _topics(cluster)
     wanted: dict[str, tuple[int, int | None]] = dict.fromkeys(topics, (0, None))
     for _ in range(TRIES):
-        copies = _ask(cluster, wanted)
+        copies = digests(cluster, cluster.hosts, DATA, wanted)
         found = differences(copies, topics)
         if not found:
             break
@@ -67,7 +36,7 @@ def compare(cluster: Cluster) -> dict[str, Any]:
         wanted = {name: common(copies[name].values()) for name in topics}
         time.sleep(3)
     found += beginnings(copies)
-    trees, unlike = _trees(cluster)
+    trees, unlike = voters_of(cluster).compare()
     return {
         "partitions": copies,
         "differences": found,
@@ -129,81 +98,3 @@ def _topics(cluster: Cluster) -> tuple[dict[str, int], dict[str, str]]:
         for number, (_, replicas, _) in enumerate(topic["partitions"]):
             wanted[f"{name}-{number}"] = len(replicas)
     return wanted, skipped
-
-
-def _ask(cluster: Cluster, wanted: Mapping[str, Any]) -> Copies:
-    asked = f"PYTHONPATH={LIBRARIES} {python()} -c {shlex.quote(LOOK)} {DATA}"
-    command = f"bash -c {shlex.quote(f'{asked} {shlex.quote(json.dumps(wanted))}')}"
-    answers = connect.each(cluster.hosts, lambda host: connect.run(cluster, host, command, SECONDS))
-    copies: Copies = {name: {} for name in wanted}
-    for host, answer in answers.items():
-        if isinstance(answer, OSError):
-            raise answer
-        for name, copy in json.loads(answer).items():
-            copies[name][host] = copy
-    return copies
-
-
-# --- ZooKeeper ---
-
-
-def _trees(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
-    """Return each voter's tree as a digest, and the differences left after TRIES looks."""
-    for _ in range(TRIES):
-        port = cluster.ports.zookeeper
-        trees = {name: tree(f"{voter.address}:{port}") for name, voter in cluster.voters.items()}
-        unlike = unequal(trees)
-        if not unlike:
-            break
-        time.sleep(2)
-    digests = {
-        name: hashlib.sha256(json.dumps(sorted(found.items())).encode()).hexdigest()
-        for name, found in trees.items()
-    }
-    return digests, unlike
-
-
-def tree(address: str) -> dict[str, str]:
-    """Return {path: data digest and version} of a voter's persistent nodes. Raises OSError."""
-    from kazoo.exceptions import NoNodeError
-
-    client = clients.zookeeper([address], timeout=10)
-    found: dict[str, str] = {}
-    try:
-        client.start(timeout=10)
-        client.sync("/")
-        level = ["/"]
-        while level:
-            asked = [
-                (path, client.get_async(path), client.get_children_async(path)) for path in level
-            ]
-            level = []
-            for path, node, children in asked:
-                try:
-                    data, stat = node.get(timeout=10)
-                    names = children.get(timeout=10)
-                except NoNodeError:
-                    continue
-                if stat.ephemeralOwner == 0:
-                    found[path] = f"{hashlib.sha256(data or b'').hexdigest()} {stat.version}"
-                level += [f"{path.rstrip('/')}/{name}" for name in names]
-    except registered.errors() as error:
-        raise OSError(f"{address}: its tree cannot be read: {error!r}") from None
-    finally:
-        client.stop()
-        client.close()
-    return found
-
-
-def unequal(trees: Mapping[str, Mapping[str, str]]) -> list[str]:
-    """Where the voters' trees differ, as sentences."""
-    paths = sorted({path for tree in trees.values() for path in tree})
-    found = []
-    for path in paths:
-        values = {name: tree.get(path) for name, tree in trees.items()}
-        if len(set(values.values())) > 1:
-            without = [name for name, value in values.items() if value is None]
-            how = f"missing on {', '.join(without)}" if without else "other data"
-            found.append(f"{path}: {how}")
-    more = [f"and {len(found) - MOST} paths more"] if len(found) > MOST else []
-    return found[:MOST] + more

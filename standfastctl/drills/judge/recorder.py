@@ -2,10 +2,11 @@
 
 One line a look, JSON. `isr` and `min_isr` stand only in lines where something of them changed, and
 then hold what changed alone; a reader folds (short_times in checker.py does). What did not answer
-is missing from its line: nothing is made up. `through` says that the registry was read.
+is missing from its line: nothing is made up. `through` says that the registry was read. A voter has
+its role, and its epoch above what it has committed, 32 bits each, as in ZooKeeper's zxid.
 
     {"at": Unix ms, "voters": {"kafka1": ["leader", "0x100000012"]}, "through": true,
-     "isr": {"trades/0": {"leader": 1, "isr": [1, 2, 3], "version": 7, "mtime": Unix ms}},
+     "isr": {"trades/0": {"leader": 1, "isr": [1, 2, 3], "version": 7}},
      "min_isr": {"trades": 2}, "brokers": [1, 2, 3], "controller": 1, "last_stand": false}
 """
 
@@ -19,15 +20,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from standfast import clients
-from standfast.servers import registered
-from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.snapshot import LAST_STAND
 from standfastctl.cluster.settings.values import broker_settings
+from standfastctl.drills.voters import voters_of
 
 EVERY = 0.5  # seconds between two looks
-PATIENCE = 1.0  # seconds for an answer
 
 
 class Recorder(threading.Thread):
@@ -35,21 +32,17 @@ class Recorder(threading.Thread):
 
     def __init__(self, cluster: Cluster, path: Path) -> None:
         super().__init__(name="recorder", daemon=True)
-        self._cluster, self._path = cluster, path
+        self._path = path
         self._end = threading.Event()
         self._known: dict[str, dict[str, Any]] = {"isr": {}, "min_isr": {}}
         host = next(iter(cluster.hosts.values()))
         rows = {row.name: row.value for row in broker_settings(cluster, host)}
         self._default = int(rows["min.insync.replicas"])
-        self._client = clients.zookeeper(cluster.zookeeper_connect.split(","), 3.0, steadfast=True)
+        self._voters = voters_of(cluster)
 
     def run(self) -> None:
         """Look, and write what was seen."""
-        self._client.start_async()
-        with (
-            self._path.open("a", encoding="utf-8") as file,
-            ThreadPoolExecutor(len(self._cluster.voters)) as pool,
-        ):
+        with self._path.open("a", encoding="utf-8") as file, ThreadPoolExecutor(1) as pool:
             while not self._end.is_set():
                 began = time.monotonic()
                 line = json.dumps(self._look(pool)) + "\n"
@@ -57,7 +50,7 @@ class Recorder(threading.Thread):
                     file.write(line)
                     file.flush()
                 self._end.wait(max(0.0, began + EVERY - time.monotonic()))
-        self._client.stop()
+        self._voters.close()
 
     def stop(self) -> None:
         """End it, and wait for its last line."""
@@ -66,53 +59,26 @@ class Recorder(threading.Thread):
 
     def _look(self, pool: ThreadPoolExecutor) -> dict[str, Any]:
         seen: dict[str, Any] = {"at": time.time_ns() // 1_000_000}
-        port = self._cluster.ports.zookeeper
-        voters = {name: f"{v.address}:{port}" for name, v in self._cluster.voters.items()}
-        answers = pool.map(_voter, voters.values())
+        votes = pool.submit(self._voters.votes)
         try:
             seen |= self._registry()
-        except (*registered.errors(), RuntimeError) as error:
-            seen["unread"] = f"{type(error).__name__} {error}".strip()
-        found = zip(voters, answers, strict=True)
-        return seen | {"voters": {name: answer for name, answer in found if answer}}
+        except (OSError, RuntimeError) as error:
+            seen["unread"] = str(error) or type(error).__name__
+        found = votes.result().items()
+        return seen | {"voters": {n: [v.role, hex(v.epoch << 32 | v.committed)] for n, v in found}}
 
     def _registry(self) -> dict[str, Any]:
-        from kazoo.exceptions import NoNodeError
-
-        client = self._client
-        if not client.connected:
-            raise ConnectionError("ZooKeeper does not serve")
-        # Sync first: a lagging voter's answer may be older than the ledger it is judged against.
-        client.sync_async("/brokers").get(timeout=PATIENCE)
-        ids = client.get_children_async("/brokers/ids")
-        controller = client.get_async("/controller")
-        stand = client.exists_async(LAST_STAND)
-        states = registered.states(client, PATIENCE)
-        configs = {name: client.get_async(f"/config/topics/{name}") for name in states}
-        try:
-            number = json.loads(controller.get(timeout=PATIENCE)[0])["brokerid"]
-        except NoNodeError:
-            number = None
-        least = {}
-        for name, answer in configs.items():
-            own = json.loads(answer.get(timeout=PATIENCE)[0]).get("config", {})
-            least[name] = int(own.get("min.insync.replicas", self._default))
-        isr = {
-            f"{topic}/{n}": {
-                "leader": state.leader,
-                "isr": list(state.isr),
-                "version": state.version,
-                "mtime": state.mtime,
-            }
-            for topic, of in states.items()
-            for n, state in of.items()
+        now = self._voters.registered()
+        least = {
+            name: int(own.get("min.insync.replicas", self._default))
+            for name, own in now.settings.items()
         }
         return {
             "through": True,
-            "brokers": sorted(map(int, ids.get(timeout=PATIENCE))),
-            "controller": number,
-            "last_stand": stand.get(timeout=PATIENCE) is not None,
-            **self._changed("isr", isr),
+            "brokers": now.brokers,
+            "controller": now.controller,
+            "last_stand": now.last_stand,
+            **self._changed("isr", now.isr),
             **self._changed("min_isr", least),
         }
 
@@ -121,13 +87,3 @@ class Recorder(threading.Thread):
         news = {name: value for name, value in now.items() if known.get(name) != value}
         self._known[key] = now
         return {key: news} if news else {}
-
-
-def _voter(address: str) -> list[str] | None:
-    """Return a voter's mode ("" if it does not serve) and last zxid; None for no answer."""
-    try:
-        said = connect.zookeeper_answer(address, "srvr", PATIENCE)
-    except OSError:
-        return None
-    lines = dict(line.partition(": ")[::2] for line in said.splitlines() if ": " in line)
-    return [lines.get("Mode", ""), lines.get("Zxid", "")]

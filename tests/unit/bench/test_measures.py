@@ -88,7 +88,7 @@ def test_a_commit_that_is_compared_with_is_printed_and_not_kept(
 def test_a_hang_stops_the_servers_that_its_rung_names_and_no_other(monkeypatch, rung, stopped):
     cluster, stream, signal = lab(), Mock(), Mock()
     leading = f"{cluster.voters['witness1'].address}:"
-    stream.seen.brokers().controller = "kafka2"
+    stream.seen.controller.return_value = "kafka2"
     monkeypatch.setattr(failover.hosts, "signal", signal)
     monkeypatch.setattr(
         failover, "zookeeper_mode", lambda at, _: "leader" if leading in at else "follower"

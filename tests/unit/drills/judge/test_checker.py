@@ -13,6 +13,7 @@ from standfastctl.drills.judge import checker, copies
 from standfastctl.drills.judge.checker import RULES
 from standfastctl.drills.judge.history import Acknowledged, History
 from standfastctl.drills.judge.readback import Read
+from standfastctl.drills.voters.zookeeper import unequal
 
 AT = 1_700_000_000_000
 
@@ -268,8 +269,8 @@ def test_what_retention_took_on_one_host_first_is_no_difference() -> None:
     [({"/a": "1 0"}, "/b: missing on kafka2"), ({"/a": "2 1", "/b": "1 0"}, "/a: other data")],
 )
 def test_trees_that_differ_are_seen(other: dict[str, str], words: str) -> None:
-    assert copies.unequal({"kafka1": {"/a": "1 0", "/b": "1 0"}, "kafka2": other}) == [words]
+    assert unequal({"kafka1": {"/a": "1 0", "/b": "1 0"}, "kafka2": other}) == [words]
 
 
 def test_equal_trees_are_well() -> None:
-    assert copies.unequal({"kafka1": {"/a": "1 0"}, "kafka2": {"/a": "1 0"}}) == []
+    assert unequal({"kafka1": {"/a": "1 0"}, "kafka2": {"/a": "1 0"}}) == []
