@@ -19,11 +19,13 @@ from roles import (
     firewall,
     identity,
     kafka,
+    kraft,
     monitor,
     postgresql,
     producer,
     sets,
     topics,
+    voters,
     zookeeper,
 )
 from standfastctl import connect
@@ -67,14 +69,17 @@ if managed:
 if walled:
     identity.configure()
 
-if "zookeeper" in host.groups and part() is not Part.FILES:
-    zookeeper.configure()
-    zookeeper.start()
+on_kraft = connect.cluster().metadata == "kraft"
+if "voter" in host.groups and part() is not Part.FILES:
+    (kraft if on_kraft else zookeeper).configure()
+    voters.start()
 
 if "node" in host.groups and part() is not Part.FILES:
     aides.start()
 
 if "kafka" in host.groups and part() is not Part.FILES:
+    if on_kraft:
+        kraft.format_broker()
     kafka.start()
     if part() is Part.ALL:
         topics.start()

@@ -22,7 +22,8 @@ def _hosts(machines):
 
 node = _hosts(_cluster.nodes)
 kafka = _hosts(_cluster.hosts)
-zookeeper = _hosts(_cluster.voters)
+voter = _hosts(_cluster.voters)
+zookeeper = voter if _cluster.metadata == "zookeeper" else []
 database = _hosts(_cluster.databases)
 monitor = _hosts(_cluster.monitors)
 producer = _hosts(_cluster.producers)

@@ -1,6 +1,6 @@
 """A deploy's preliminaries: take the lock, check for refusals, and report what needs a roll.
 
-The first host does the last two for the whole cluster.
+One host does the last two for the whole cluster.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ import roles
 from roles import consent, identity
 from roles.archives.facts import Unpacked
 from roles.base.facts import HostsFile, KindOf, SystemOf
+from roles.kraft.facts import DisksOf
 from roles.sets.facts import read
 from roles.topics.facts import differences
 from roles.zookeeper.facts import Voter
@@ -76,7 +77,7 @@ def _answered(read: Callable[[], str], prompt: object = "") -> str:
 
 def look() -> None:
     """Ask a host or a witness what the roles will want to know of it."""
-    roles.ask_together(KindOf, SystemOf, HostsFile, Unpacked, Voter)
+    roles.ask_together(KindOf, SystemOf, HostsFile, Unpacked, Voter, DisksOf)
 
 
 def refuse() -> None:
@@ -85,7 +86,12 @@ def refuse() -> None:
     """
     if not _is_first():
         read(host)  # all hosts are read in parallel; the first host waits for them
-        return
+    with _asking:  # all wait for the verdict: a later role would name a consequence, not the cause
+        _refuse()
+
+
+@cache
+def _refuse() -> None:
     with ThreadPoolExecutor(1) as beside:
         asked = beside.submit(differences, inventory.get_group("kafka")[0])
         machines, topics = _machines(), json.loads(asked.result() or "[]")

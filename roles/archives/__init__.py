@@ -39,7 +39,8 @@ def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
     if cluster().native_crypto(host.name):
         wanted[artifacts.crypto] = crypto_archive(machine)
     if host.name in cluster().voters:
-        wanted[artifacts.zookeeper] = cluster().zookeeper.archive
+        server = cluster().kafka if cluster().metadata == "kraft" else cluster().zookeeper
+        wanted[artifacts.of(cluster().quorum.service)] = server.archive
     if isinstance(roles.machine(), Host):
         wanted[artifacts.kafka] = cluster().kafka.archive
         for consumer in cluster().consumers.values():

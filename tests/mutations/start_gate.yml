@@ -197,8 +197,8 @@ templates/kafka/kafka.service.j2:
       text: TimeoutStartSec=infinity
       becomes: TimeoutStartSec=90
     - why: A broker waits for the clock at boot, before retention deletes by it.
-      text: After=network-online.target time-sync.target zookeeper.service
-      becomes: After=network-online.target zookeeper.service
+      text: After=network-online.target time-sync.target
+      becomes: After=network-online.target
 
 templates/zookeeper/zookeeper.service.j2:
   tests: [cluster/files/test_render, standfast/test_unit_lines]

@@ -75,17 +75,13 @@ def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
     harmless, and a voter may join or leave a machine while others still look for it there.
     """
     ports = cluster.ports
-    asked = (*cluster.kafka_ports, ports.zookeeper)
+    asked = (*cluster.kafka_ports, cluster.quorum.port)
     machines = (*(node.address for node in cluster.nodes.values()), *cluster.leaving)
     found = [
         Entrance(
             "the controllers", wall.controllers, (*ssh_ports(cluster, wall), *asked, ports.metrics)
         ),
-        Entrance(
-            "the cluster's machines",
-            machines,
-            (*asked, ports.zookeeper_peer, ports.zookeeper_election),
-        ),
+        Entrance("the cluster's machines", machines, (*cluster.kafka_ports, *cluster.voter_ports)),
     ]
     internal = tuple(port for name, port in cluster.listeners.items() if name != EXTERNAL)
     if wall.clients:

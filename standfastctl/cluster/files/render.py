@@ -20,6 +20,8 @@ from standfastctl.cluster.files.entrances import Entrance, entrances, listens, o
 from standfastctl.cluster.files.templating import as_yaml, environment
 from standfastctl.cluster.files.unitfile import located, quoted
 from standfastctl.cluster.model import (
+    CONTROLLER,
+    CONTROLLER_IDS,
     RELAY,
     RELAY_UNIT,
     Cluster,
@@ -70,6 +72,10 @@ class Artifacts:
     agent: Artifact
     crypto: Artifact
     scripts: Mapping[str, Artifact] = field(default_factory=dict)
+
+    def of(self, server: str) -> Artifact:
+        """The archive that a server runs from: KRaft's controllers use the brokers'."""
+        return self.zookeeper if server == "zookeeper" else self.kafka
 
 
 @dataclass(frozen=True)
@@ -139,7 +145,8 @@ def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[
     if cluster.firewall:
         sets.append(render.firewall(entrances(cluster, cluster.firewall)))
     if machine.name in cluster.voters:
-        sets.append(render.zookeeper(machine))
+        voter = {"zookeeper": render.zookeeper, "kraft": render.controller}[cluster.metadata]
+        sets.append(voter(machine))
     if isinstance(machine, Host):
         sets += [render.kafka(machine), render.topics()]
     sets += [render.probe(machine), render.alert(machine), render.metrics(machine)]
@@ -179,15 +186,6 @@ class _Renderer:
         )
         readback.check(template, text, values)
         return text
-
-    def _zookeepers(self, machine: Host | Witness, own: bool = True) -> list[str]:
-        """Every voter as "address:port", with the machine's `own` first: the nearest answer is the
-        fastest.
-        """
-        voters, port = self.cluster.voters, self.cluster.ports.zookeeper
-        first = [machine] if own and machine.name in voters else []
-        others = [v for v in voters.values() if v.name != machine.name]
-        return [f"{v.address}:{port}" for v in [*first, *others]]
 
     def set_of(
         self,
@@ -238,9 +236,9 @@ class _Renderer:
         return replace(files, unit=None)
 
     def server(self, name: str, machine: Host | Witness, *files: str, **values: Any) -> FileSet:
-        """The set of "kafka" or "zookeeper": its own `files`, and what both need to run in Java."""
+        """The set of a broker or a voter: its own `files`, and what all need to run in Java."""
         native = name in self.cluster.native_crypto(machine.name)
-        jars = [f"{getattr(self.artifacts, name).path}/libs/*"]
+        jars = [f"{self.artifacts.of(name).path}/libs/*"]
         files += (f"{name}.service", f"{name}-classes.service")
         if self.jar:
             jars.append(self.jar)
@@ -249,8 +247,9 @@ class _Renderer:
             # In front: Java would keep a class-data archive whose jars begin the class path.
             jars.insert(0, f"{self.artifacts.crypto.path}/libs/provider.jar")
             files += ("java.security",)
+        beans = "kafka-kraft" if (name, self.cluster.metadata) == ("kafka", "kraft") else name
         return self.set_of(
-            name, name, *files, machine=machine, agent=_agent(name), native=native,
+            name, name, *files, machine=machine, agent=_agent(beans), native=native,
             classpath=":".join(jars), **values,
         )  # fmt: skip
 
@@ -258,27 +257,39 @@ class _Renderer:
         return self.server(
             "zookeeper", machine, "zookeeper.properties", "logback.xml",
             settings=settings.zookeeper_settings(self.cluster, machine),
-            others=",".join(self._zookeepers(machine, own=False)),
+            others=",".join(_others(self.cluster.voter_addresses, machine)),
+        )  # fmt: skip
+
+    def controller(self, machine: Host | Witness) -> FileSet:
+        return self.server(
+            CONTROLLER, machine, "controller.properties", "log4j2.properties",
+            settings=settings.controller_settings(self.cluster, machine),
+            node_id=CONTROLLER_IDS + machine.voter_id,
+            others=",".join(_others(self.cluster.controllers, machine)),
         )  # fmt: skip
 
     def kafka(self, machine: Host) -> FileSet:
         protocol = newest(self.artifacts.kafka.version)
         rows = settings.broker_settings(self.cluster, machine, protocol)
+        logging = "log4j2" if self.cluster.metadata == "kraft" else "log4j"
         return self.server(
-            "kafka", machine, "server.properties", "log4j.properties",
-            settings=rows, flush=_flushes(rows), zookeepers=",".join(self._zookeepers(machine)),
+            "kafka", machine, "server.properties", f"{logging}.properties",
+            settings=rows, flush=_flushes(rows),
+            zookeepers=",".join(_own_first(self.cluster.voter_addresses, machine)),
+            controllers=",".join(_own_first(self.cluster.controllers, machine)),
         )  # fmt: skip
 
     def topics(self) -> FileSet:
         cluster = self.cluster
         # Before that stage anybody could read the passwords' hashes in ZooKeeper.
         passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
+        tree = cluster.metadata == "zookeeper" and cluster.stage == Stage.SECURE
         found = self.set_of(
             "topics", "root", "topics.toml",
             bootstrap=cluster.bootstrap.split(","),
             brokers=sorted(h.broker_id for h in cluster.hosts.values()),
             topics=[(t, settings.topic_settings(cluster, t)) for t in cluster.all_topics.values()],
-            owner=subject(cluster.name, "kafka") if cluster.stage == Stage.SECURE else "",
+            owner=subject(cluster.name, "kafka") if tree else "",
             grants=grants(cluster), quotas=quotas(cluster), passwords=passwords,
             created=created(cluster),
         )  # fmt: skip
@@ -300,7 +311,7 @@ class _Renderer:
             machine=machine,
             # The probe cannot see its own restarts: it counts from its first look.
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
-            zookeeper_peers=self._zookeepers(machine, own=False),
+            zookeeper_peers=_others(cluster.voter_addresses, machine),
             kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
             min_isr=_min_isr(rows), created=created(cluster),
         )  # fmt: skip
@@ -352,7 +363,8 @@ class _Renderer:
         rows = settings.broker_settings(self.cluster, machine)
         return self.set_of(
             "guardian", "kafka", "guardian.toml", "standfast-guardian.service",
-            machine=machine, zookeepers=self._zookeepers(machine),
+            machine=machine, zookeepers=_own_first(self.cluster.voter_addresses, machine),
+            controllers=_own_first(self.cluster.controllers, machine),
             min_isr=_min_isr(rows),
             flush=_flushes(rows),
         )  # fmt: skip
@@ -398,6 +410,15 @@ class _Renderer:
 @cache  # the text is the same for every host
 def _agent(server: str) -> str:
     return as_yaml(agent.configuration(server))
+
+
+def _others(voters: Mapping[str, str], machine: Machine) -> list[str]:
+    return [at for name, at in voters.items() if name != machine.name]
+
+
+def _own_first(voters: Mapping[str, str], machine: Machine) -> list[str]:
+    """The voters' addresses, with the machine's own first: the nearest answer is the fastest."""
+    return [voters[name] for name in sorted(voters, key=lambda name: name != machine.name)]
 
 
 def _flushes(rows: Iterable[settings.Setting]) -> bool:

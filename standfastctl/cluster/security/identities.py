@@ -1,7 +1,8 @@
 """The identity of each program: its key, the authority that signs it, and who may read it.
 
 There are two authorities. Everybody trusts the cluster's. Kafka also trusts the applications', but
-ZooKeeper does not, since any client of ZooKeeper may read all that it holds.
+the voters do not: any client of ZooKeeper may read all that it holds, and no application has any
+business with a KRaft controller.
 """
 
 from __future__ import annotations
@@ -82,7 +83,8 @@ def of_machine(cluster: Cluster, node: Managed) -> list[Identity]:
         return [replace(own, name=RELAY, user="standfast-relay", restarts=RELAY_UNIT), metrics]
     found = [Identity("root", "operator", cluster.name, "root")]
     if node.name in cluster.voters:
-        found.append(Identity("zookeeper", "zookeeper", cluster.name, "zookeeper", node.address))
+        voter = cluster.quorum.service
+        found.append(Identity(voter, voter, cluster.name, voter, node.address))
     if isinstance(node, Host):
         found.append(broker(cluster, node))
         found += [application(cluster, name) for name in cluster.consumers]

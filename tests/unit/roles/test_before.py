@@ -28,6 +28,7 @@ def refuse(
     monkeypatch.setattr(before, "differences", lambda _: topics)
     sets = {n: {s.service: s for s in verify_base.sets(n)} for n in machines}
     monkeypatch.setattr(before.roles, "rendered", sets.__getitem__)
+    before._refuse.cache_clear()
     before.refuse()
 
 
