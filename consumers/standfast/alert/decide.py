@@ -31,13 +31,16 @@ LINE = re.compile(r"(alarm|over) ([A-Za-z0-9][\w.-]{0,299}): (.+)", re.DOTALL)
 # The causes that Standfast raises itself. A user's script can neither raise nor end them.
 RESERVED = re.compile(
     r"last-stand|min-isr-lowered|offline|ensemble|no-quorum|partitions-offline|under-min-isr|disk"
-    r"|dead-letters|certificate|clock|probe|mended-kafka|gate-clock|(gate|hang)-(kafka|zookeeper)"
+    r"|dead-letters|certificate|clock|probe|mended-kafka|gate-clock|unregistered"
+    r"|(gate|hang)-(kafka|zookeeper|kafka-controller)"
     r"|(away|restarts|late|sink-away|stuck|moved|stranger|damaged|conflict|anew|undelivered)-.+"
     r"|relay-(down|certificate)|spool-(age|full|loss)-.+|unsafe-topics|outgrown"
 )
-UNITS = re.compile(r"(kafka|zookeeper|standfast-[\w.-]+|consumer-[\w.-]+)\.service")
+UNITS = re.compile(
+    r"(kafka|zookeeper|kafka-controller|standfast-[\w.-]+|consumer-[\w.-]+)\.service"
+)
 OWN = "standfast-alert.service"  # this service's own lines must not come back as alarms
-SERVERS = ("kafka.service", "zookeeper.service")
+SERVERS = ("kafka.service", "zookeeper.service", "kafka-controller.service")
 TAG = "standfast"  # a line of a person: logger -p crit -t standfast 'alarm test: …'
 
 

@@ -44,6 +44,7 @@ class Config:
     prometheus: str = ""
     producers: tuple[str, ...] = ()
     sized: int = 0
+    voter: str = "zookeeper"  # the voters' service
 
 
 @dataclass(frozen=True)

@@ -224,7 +224,7 @@ class View:
         return {name: self._disk(name) for name in self.config.machines}
 
     def _disk(self, name: str) -> list[Cell]:
-        server = "kafka" if name in self.config.brokers else "zookeeper"
+        server = "kafka" if name in self.config.brokers else self.config.voter
         size, free, used, recent = (
             self.most(f"disk_{what}_bytes", host=name, server=server)
             for what in ("size", "free", "used", "recent")

@@ -80,7 +80,7 @@ def relay(server: Server) -> bool:
     helps = dict(re.findall(r"^# HELP (\w+) (.*)$", said, re.M))
     found, meanings = [], {}
     for one in parsed(said, server=server.kind):
-        if one.name in JVM or one.name.startswith(f"{server.kind}_"):
+        if one.name in JVM or one.name.startswith(f"{server.kind.partition('-')[0]}_"):
             name = JVM.get(one.name, one.name)
             found.append(one._replace(name=name))
             meanings[name] = helps.get(one.name.removesuffix("_sum"), name)

@@ -6,7 +6,7 @@ import json
 import tomllib
 from pathlib import Path
 
-from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring import agent
 from standfastctl.cluster.monitoring.dashboards import dashboards
 from standfastctl.cluster.monitoring.rules import alarms
 from standfastctl.paths import HOME
@@ -30,7 +30,8 @@ METRICS = """\
 The metrics, by the program that exports them. Prometheus adds the labels `cluster` and `host`.
 There are also node_exporter's own (`node_*`), and each JVM's heap, garbage collection, CPU, open
 files and deadlocks (`jvm_*`, by `server`). [Monitoring](monitoring.md#metrics) shows how they are
-collected.
+collected. With KRaft, a broker exports the metrics of `kafka` except those that `kafka-controller`
+lists, and those of `kafka-kraft`.
 """
 
 
@@ -51,7 +52,7 @@ def metrics() -> str:
     """A table for each program that has metrics."""
     own = tomllib.loads(CATALOGUE.read_text("utf-8"))
     tables = {who: {f"standfast_{n}": means for n, means in of.items()} for who, of in own.items()}
-    tables |= {who: {f"{who}_{n}": row[3] for n, row in of.items()} for who, of in beans().items()}
+    tables |= {who: {n: row[3] for n, row in agent.metrics(who).items()} for who in agent.beans()}
     return METRICS + "".join(
         f"\n## {who}\n\n| Metric | Description |\n|---|---|\n"
         + "".join(f"| `{name}` | {means} |\n" for name, means in rows.items())

@@ -33,7 +33,7 @@ UNITS = "-u 'kafka*' -u zookeeper -u 'standfast-*' -u 'consumer-*'"
 JOURNAL = "journalctl --quiet --no-pager --utc --output=short-iso-precise"
 # Of a script's set, take only the files that Standfast rendered: the code is the user's.
 RENDERED = (
-    r"'.*/(.*\.(service|nft)|(server|zookeeper|consumer|producer)\.properties"
+    r"'.*/(.*\.(service|nft)|(server|zookeeper|controller|consumer|producer)\.properties"
     r"|(probe|guardian|collector|topics)\.toml)'"
 )
 ABOUT = f"""

@@ -17,7 +17,7 @@ from standfast.metrics.text import CATALOGUE, Sample, parsed, sample, text
 from standfastctl import connect
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.files.templating import as_yaml
-from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring.agent import beans, metrics
 from standfastctl.cluster.monitoring.rules import RAISED, Alarm, alarms, rules
 from standfastctl.tasks.monitoring import scrape_config
 from tests.unit.verify_base import ARTIFACTS, lab
@@ -114,7 +114,7 @@ def test_prometheus_takes_the_monitors_files_and_those_for_the_sites_own(
 
 def test_every_name_follows_prometheus_conventions() -> None:
     own = [sample(name, 1) for of in textfile.toml(CATALOGUE).values() for name in of]
-    means = {f"{who}_{name}": row[3] for who, of in beans().items() for name, row in of.items()}
+    means = {name: row[3] for who in beans() for name, row in metrics(who).items()}
     given = text(own) + text((Sample(name, 1, {}) for name in means), means)
     assert promtool("check", "metrics", given=given) == ""
     assert promtool("check", "metrics", given=given.replace("_seconds", "_ms"))

@@ -22,7 +22,7 @@ from standfast.page import history
 from standfast.probe import machine_figures
 from standfast.servers.local import Host, Server
 from standfastctl.cluster.monitoring import rules
-from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring.agent import beans, metrics
 from standfastctl.cluster.monitoring.dashboards import dashboards
 from standfastctl.drills.wait import LONG, wait_until
 from tests.unit.verify_base import lab
@@ -46,7 +46,7 @@ def test_any_label_and_value_are_read_as_they_were_written(label: str, value: fl
 
 def test_rules_dashboards_and_the_page_ask_for_metrics_that_there_are() -> None:
     there = {PREFIX + name for of in textfile.toml(CATALOGUE).values() for name in of}
-    there |= {f"{server}_{name}" for server, of in beans().items() for name in of}
+    there |= {name for section in beans() for name in metrics(section)}
     asked = json.dumps([rules.rules(lab()), dashboards(), Path(history.__file__).read_text()])
     names = set(re.findall(r"\b(?:standfast|kafka|zookeeper|jvm)_\w+", asked))
     assert names - there <= set(machine_figures.JVM.values())
