@@ -21,7 +21,7 @@ import re
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +33,8 @@ ENSEMBLE = "/etc/standfast/ensemble/record.json"
 IDENTITIES = SETS / "identity"
 REPLACEMENT = "/var/lib/standfast/replacement.json"
 ZOOKEEPER = Path("/var/lib/zookeeper")
+CONTROLLER = Path("/var/lib/kafka-controller")
+CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this
 MEMBERSHIP = SETS / "membership.json"
 ALERTS = Path("/var/lib/standfast/alert/state.json")
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
@@ -312,6 +314,37 @@ def synchronised() -> bool:
     return bool(ctypes.CDLL(None).adjtimex(timex) >= 0 and timex[3] < 16_000_000)
 
 
+def voter(services: Collection[str]) -> dict[str, Any]:
+    """Describe the data of the voter among `services`, or else of the one that has left data."""
+    meta = pairs(text(CONTROLLER / "data/meta.properties"))
+    if "kafka-controller" in services or (meta and "zookeeper" not in services):
+        home, node = CONTROLLER, meta.get("node.id", "")
+        number = str(int(node) - CONTROLLER_IDS) if node.isdecimal() else node
+        data = any(map(has_records, home.glob("data/__cluster_metadata-0/*")))
+    else:
+        home, number = ZOOKEEPER, text(ZOOKEEPER / "data/myid").strip()
+        # A voter that began empty and was never written to has only snapshot.0.
+        data = any(p.name != "snapshot.0" for p in home.glob("*/version-2/[ls]*"))
+    return {
+        "myid": number,
+        "voter_data": data,
+        "voter_cluster_id": meta.get("cluster.id", ""),
+        "left_out": (home / "left-out").exists(),
+    }
+
+
+def has_records(path: Path) -> bool:
+    """Whether a file of the metadata log holds records. Formatting writes a snapshot at offset 0,
+    and a start an empty segment.
+    """
+    if path.suffix == ".checkpoint":
+        return bool(path.name.partition("-")[0].strip("0"))
+    try:
+        return path.suffix == ".log" and path.stat().st_size > 0
+    except FileNotFoundError:  # a snapshot has just replaced it
+        return False
+
+
 def look(asked: Mapping[str, Any]) -> dict[str, Any]:
     """Return everything that is asked. Raises OSError, ValueError."""
     shown = units(asked["units"], asked["properties"])
@@ -338,10 +371,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "whole": [path for path in asked["archives"] if Path(path, ".whole").exists()],
         "sysctl": sysctls(asked["sysctl"]),
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),
-        "myid": text("/var/lib/zookeeper/data/myid").strip(),
-        # A voter that began empty and was never written to has only snapshot.0.
-        "voter_data": any(p.name != "snapshot.0" for p in ZOOKEEPER.glob("*/version-2/[ls]*")),
-        "left_out": (ZOOKEEPER / "left-out").exists(),
+        **voter(asked["sets"]),
         "replacing": Path(REPLACEMENT).exists(),
         "synchronised": synchronised(),
         "can_synchronise": not container or container == "none",

@@ -10,11 +10,14 @@ from standfast import textfile
 from standfast.errors import UserError
 from standfast.servers.created import Created
 
+VOTERS = {"zookeeper": "zookeeper", "kraft": "kafka-controller"}  # their kind, by Host.metadata
+KINDS = (*VOTERS.values(), "kafka")
+
 
 @dataclass(frozen=True)
 class Server:
-    """One server of this host: `kind` is zookeeper or kafka; addresses are "host:port". `agent` is
-    the address of its JMX agent, "" where it has none.
+    """One server of this host: `kind` is one of KINDS; addresses are "host:port". `agent` is the
+    address of its JMX agent, "" where it has none.
     """
 
     kind: str
@@ -40,7 +43,8 @@ class Host:
     whose restarts are counted. Of the cluster: every voter and broker, as "host:port" by its
     machine's name, how many copies a partition needs in sync, and each group of consumers with its
     topics; the brokers' `ids` by machine, the topic for canaries, the rule for the applications'
-    own topics, and the inventory's `sizes` by their keys.
+    own topics, and the inventory's `sizes` by their keys. With `metadata` "kraft", `controllers`
+    has every voter as "ID@HOST:PORT".
     """
 
     name: str
@@ -55,6 +59,12 @@ class Host:
     canary: str = ""
     created: Created = field(default_factory=Created)
     sizes: Mapping[str, Size] = field(default_factory=dict)
+    metadata: str = "zookeeper"
+    controllers: tuple[str, ...] = ()
+
+    def named(self, address: str) -> str:
+        """Return a voter's "host:port" as standfast.quorum.voters takes it: with its id, if any."""
+        return next((one for one in self.controllers if one.endswith(f"@{address}")), address)
 
 
 def read(path: Path) -> Host:
@@ -62,9 +72,10 @@ def read(path: Path) -> Host:
     content = textfile.toml(path)
     if "host" not in content:
         raise UserError(f"{path}: host", "is missing")
-    kinds = [kind for kind in ("zookeeper", "kafka") if kind in content]
+    kinds = [kind for kind in KINDS if kind in content]
     if not kinds:
-        raise UserError(str(path), "should have a section [zookeeper] or [kafka], has none")
+        sections = " or ".join(f"[{kind}]" for kind in KINDS)
+        raise UserError(str(path), f"should have a section {sections}, has none")
     servers: dict[str, Server] = {}
     for kind in kinds:
         section = content.pop(kind)
@@ -74,10 +85,17 @@ def read(path: Path) -> Host:
     host: Host = textfile.shaped({"name": content.pop("host"), **content}, Host, str(path))
     if host.interval <= 0:
         raise UserError(f"{path}: interval", f"should be seconds above 0, is {host.interval:g}")
+    if host.metadata not in VOTERS:
+        raise UserError(f"{path}: metadata", f"should be {' or '.join(VOTERS)}")
+    if foreign := set(kinds) - {VOTERS[host.metadata], "kafka"}:
+        raise UserError(f"{path}: {foreign.pop()}", f'does not go with metadata "{host.metadata}"')
     if "kafka" in servers and servers["kafka"].broker_id is None:
         raise UserError(f"{path}: kafka.broker_id", "is missing")
     addresses = [at for server in servers.values() for at in (server.address, *server.peers)]
     for at in (*addresses, *host.voters.values(), *host.brokers.values()):
         if not at.rpartition(":")[0] or not at.rpartition(":")[2].isdecimal():
             raise UserError(str(path), f"{at!r} should be host:port")
+    for at in host.voters.values() if host.metadata == "kraft" else ():
+        if not host.named(at).partition("@")[0].isdecimal():
+            raise UserError(f"{path}: controllers", f"should have ID@{at}")
     return replace(host, servers=servers)

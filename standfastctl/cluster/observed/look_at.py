@@ -10,9 +10,11 @@ from typing import Any
 from standfastctl.cluster.files import unitfile
 from standfastctl.cluster.files.difference import properties
 from standfastctl.cluster.files.layout import (
+    CONTROLLER,
     DATA,
     FIREWALL,
     KAFKA,
+    METADATA,
     SNAPSHOTS,
     TRANSACTIONS,
     UNITS,
@@ -25,17 +27,17 @@ from standfastctl.cluster.observed.snapshot import UNIT
 # Where the servers' data lie, each of them a directory or the top of a disk.
 PLACES = {
     "zookeeper": (ZOOKEEPER, SNAPSHOTS, TRANSACTIONS),
+    "kafka-controller": (CONTROLLER, METADATA),
     "kafka": (KAFKA, DATA),
 }
 # Data put aside: what a start gate found damaged, and what predates a last stand or a rejoin. It is
 # kept only for inspection. If the data have a disk of their own, it stays on that disk.
 STAMP = "????????T??????"
 ASIDE = {
-    "zookeeper": (
-        f"{ZOOKEEPER}/damaged",
-        f"{ZOOKEEPER}/before-*-{STAMP}",
-        f"{ZOOKEEPER}/*/damaged-*{STAMP}",
-    ),
+    **{
+        service: (f"{home}/damaged", f"{home}/before-*-{STAMP}", f"{home}/*/damaged-*{STAMP}")
+        for service, home in (("zookeeper", ZOOKEEPER), ("kafka-controller", CONTROLLER))
+    },
     "kafka": (f"{KAFKA}/damaged", f"{DATA}/*/damaged-{STAMP}"),
 }
 LOST = f"{DATA}/lost+found"

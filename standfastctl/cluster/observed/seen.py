@@ -14,20 +14,21 @@ NOT_ASKED = "was not asked"
 BARE = "nothing of Standfast is installed there"
 
 
-# --- the cluster, over ZooKeeper's and Kafka's own protocols ---
+# --- the cluster, over the voters' and the brokers' own protocols ---
 
 
 @dataclass(frozen=True)
 class VoterSeen:
-    """What a ZooKeeper voter reports. `state` is leader, follower, or "" if it does not serve.
-    `members` are its `server.N=…` lines. `synced` is a leader's count of voting followers in sync.
-    `complaint` says why the voter could not be asked, or is "".
+    """What a voter reports. `state` is leader, follower, or "" if it does not serve; `trouble` may
+    then say why. `members` are the voters in its configuration, as in Cluster.members. `synced` is
+    a leader's count of voting followers in sync. `complaint` says why it could not be asked.
     """
 
     state: str = ""
     members: tuple[str, ...] = ()
     synced: int | None = None
     complaint: str = ""
+    trouble: str = ""
 
 
 @dataclass(frozen=True)
@@ -60,13 +61,18 @@ class Narrowed:
 
 @dataclass(frozen=True)
 class Registry:
-    """What ZooKeeper holds of Kafka; brokers by id as "host:port", the controller by its id."""
+    """What the voters hold of Kafka: live brokers by id as "host:port", and the active controller's
+    id (Cluster.controller_ids). KRaft also has `fenced` brokers, which are registered but starting
+    or silent, and the level of each of its `features`.
+    """
 
     brokers: Mapping[int, str] = field(default_factory=dict)
     cluster_id: str | None = None
     controller: int | None = None
     complaint: str = ""
     last_stand: LastStand | None = None
+    fenced: frozenset[int] = frozenset()
+    features: Mapping[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -302,6 +308,7 @@ class MachineSeen:
     can_synchronise: bool
     myid: str = ""  # the number in its voter's data; "" without data
     voter_data: bool = True  # whether its voter has a snapshot or a transaction log
+    voter_cluster_id: str = ""  # what a KRaft controller's disk was formatted for
     left_out: bool = False  # whether its voter waits for `fab rejoin`
     replacing: bool = False  # whether `fab replace` has begun on it, and not ended
     monotonic: float = 0.0  # seconds since its boot: the clock of systemd's time stamps

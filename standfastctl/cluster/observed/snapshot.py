@@ -19,6 +19,13 @@ unhealthy: nothing passes for healthy because it could not be read.
      "overrides": {"kafka1": {"settings": {"num.io.threads": "16"}}},
      "by": ""}
 
+KRaft's controllers answer two parts in other words (standfast.quorum.kraft_voters):
+
+     "voters":    {"kafka1": {"state": "leader", "members": ["1001@198.18.0.11:9093", …],
+                              "synced": 2, "trouble": ""}},
+     "registry":  {"brokers": {"1": "198.18.0.11:9092"}, "fenced": [2], "cluster_id": "…",
+                   "controller": 1001, "last_stand": null, "features": {"metadata.version": 30}},
+
 Any of these answers may be {"complaint": "one sentence"} instead.
 """
 
@@ -89,11 +96,15 @@ def snapshot(answers: Answer) -> Snapshot:
 
 
 def voter(answer: Answer) -> VoterSeen:
-    """Parse a voter's answers to `conf` and `mntr`."""
+    """Parse what a voter said."""
     return _read(_voter, answer, lambda why: VoterSeen(complaint=why))
 
 
 def _voter(answer: Answer) -> VoterSeen:
+    if "state" in answer:
+        count = None if answer["synced"] is None else int(answer["synced"])
+        members = tuple(map(str, answer["members"]))
+        return VoterSeen(str(answer["state"]), members, count, trouble=str(answer["trouble"]))
     figures = dict(line.split("\t", 1) for line in answer["mntr"].splitlines() if "\t" in line)
     state, synced = figures.get("zk_server_state", ""), figures.get("zk_synced_followers", "")
     # The leader's figure includes followers that are not voters yet, or no longer.
@@ -110,11 +121,20 @@ def _voter(answer: Answer) -> VoterSeen:
 
 
 def registry(answer: Answer) -> Registry:
-    """Parse Kafka's registrations from ZooKeeper's nodes (content by path)."""
+    """Parse Kafka's registrations, from KRaft's metadata or ZooKeeper's nodes."""
     return _read(_registry, answer, lambda why: Registry(complaint=why))
 
 
 def _registry(answer: Answer) -> Registry:
+    if "fenced" in answer:
+        return Registry(
+            {int(number): str(at) for number, at in answer["brokers"].items()},
+            answer["cluster_id"],
+            answer["controller"],
+            last_stand=last_stand(answer["last_stand"]),
+            fenced=frozenset(map(int, answer["fenced"])),
+            features={name: int(level) for name, level in answer["features"].items()},
+        )
     nodes = answer["nodes"]
     brokers = {
         int(path.rpartition("/")[2]): _listens(content)
