@@ -1,6 +1,6 @@
 """Every Kafka request that Standfast encodes itself, named as in Kafka's protocol guide.
 
-Nothing here does I/O: standfast.servers.questions sends a request, and its caller reads the answer.
+Nothing here does I/O: standfast.protocol.exchange sends a request, and its caller reads the answer.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from struct import pack
 from typing import TYPE_CHECKING, NamedTuple
 
 from standfast.protocol.answer import CORRELATION
+from standfast.protocol.flexible import unsigned
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -20,23 +21,33 @@ FALSE = b"\0"
 NULL_TEXT, NULL_ARRAY, COMPACT_NULL = pack(">h", -1), pack(">i", -1), b"\0"
 ANY, BROKER, DELETE = b"\1", b"\4", b"\1"  # an ACL filter; a resource type; a config operation
 TRANSACTION = b"\1"  # a coordinator's key type
+SET, CONTROLLERS = b"\0", b"\2"  # a config operation; an endpoint type
+METADATA_TOPIC, METADATA_TOPIC_ID = "__cluster_metadata", pack(">qq", 0, 1)
+NO_REPLICA = -1  # the leader keeps no record of a fetch from this id
+FETCH_BYTES = 8 << 20
 
 
 class Api(IntEnum):
     """Kafka's API keys."""
 
+    FETCH = 1
     METADATA = 3
     FIND_COORDINATOR = 10
     DESCRIBE_GROUPS = 15
     API_VERSIONS = 18
     DESCRIBE_ACLS = 29
     DESCRIBE_LOG_DIRS = 35
+    ELECT_LEADERS = 43
     INCREMENTAL_ALTER_CONFIGS = 44
     ALTER_PARTITION_REASSIGNMENTS = 45
     LIST_PARTITION_REASSIGNMENTS = 46
     DESCRIBE_CLIENT_QUOTAS = 48
     ALTER_CLIENT_QUOTAS = 49
     DESCRIBE_USER_SCRAM_CREDENTIALS = 50
+    DESCRIBE_QUORUM = 55
+    FETCH_SNAPSHOT = 59
+    DESCRIBE_CLUSTER = 60
+    UNREGISTER_BROKER = 64
 
 
 class Request(NamedTuple):
@@ -137,12 +148,70 @@ def describe_user_scram_credentials() -> Request:
     return Request(Api.DESCRIBE_USER_SCRAM_CREDENTIALS, 0, TAGS + COMPACT_NULL + TAGS)
 
 
+def describe_quorum() -> Request:
+    """The voters and observers of the metadata log, with the times of their last fetches."""
+    return Request(Api.DESCRIBE_QUORUM, 1, TAGS + _metadata_log(b"") + TAGS)
+
+
+def describe_cluster() -> Request:
+    """For a controller, and without the authorized operations."""
+    return Request(Api.DESCRIBE_CLUSTER, 1, TAGS + FALSE + CONTROLLERS + TAGS)
+
+
+def fetch(leader_epoch: int, offset: int, last_epoch: int) -> Request:
+    """The metadata log from `offset` on, at once. `last_epoch` is that of the record before it."""
+    # No wait and no minimum; isolation level 0; no fetch session.
+    head = pack(">iiiibii", NO_REPLICA, 0, 0, FETCH_BYTES, 0, 0, -1)
+    partition = pack(">iiqiqi", 0, leader_epoch, offset, last_epoch, -1, FETCH_BYTES) + TAGS
+    topics = _compact_array([METADATA_TOPIC_ID + _compact_array([partition]) + TAGS])
+    forgotten, rack = _compact_array([]), _compact_text("")
+    return Request(Api.FETCH, 13, TAGS + head + topics + forgotten + rack + TAGS)
+
+
+def fetch_snapshot(leader_epoch: int, offset: int, epoch: int, position: int) -> Request:
+    """The metadata snapshot that ends at `offset` in `epoch`, from byte `position` on."""
+    asked = pack(">iqi", leader_epoch, offset, epoch) + TAGS + pack(">q", position)
+    head = pack(">ii", NO_REPLICA, FETCH_BYTES)
+    return Request(Api.FETCH_SNAPSHOT, 0, TAGS + head + _metadata_log(asked) + TAGS)
+
+
+def unregister_broker(broker: int) -> Request:
+    """Names no broker epoch, so it removes whichever registration there is."""
+    return Request(Api.UNREGISTER_BROKER, 0, TAGS + pack(">i", broker) + TAGS)
+
+
+def alter_configs(changes: Mapping[tuple[int, str], Mapping[str, str | None]]) -> Request:
+    """IncrementalAlterConfigs, by resource type and name. None deletes a setting."""
+
+    def setting(key: str, value: str | None) -> bytes:
+        change = DELETE + COMPACT_NULL if value is None else SET + _compact_text(value)
+        return _compact_text(key) + change + TAGS
+
+    resources = _compact_array(
+        bytes([kind]) + _compact_text(name) + _compact_array(map(setting, of, of.values())) + TAGS
+        for (kind, name), of in changes.items()
+    )
+    return Request(Api.INCREMENTAL_ALTER_CONFIGS, 1, TAGS + resources + FALSE + TAGS)
+
+
+def elect_leaders(partitions: Iterable[tuple[str, int]], unclean: bool, seconds: float) -> Request:
+    """An unclean or a preferred election, by topic and partition."""
+    topics: dict[str, list[bytes]] = {}
+    for topic, number in partitions:
+        topics.setdefault(topic, []).append(pack(">i", number))
+    asked = _compact_array(_compact_text(t) + _compact_array(of) + TAGS for t, of in topics.items())
+    return Request(Api.ELECT_LEADERS, 2, TAGS + bytes([unclean]) + asked + _ms(seconds) + TAGS)
+
+
 def compact_count(of: int) -> bytes:
     """Write how many items or bytes follow: one more than that, seven bits a byte."""
-    of, found = of + 1, b""
-    while of > 127:
-        found, of = found + bytes([of & 127 | 128]), of >> 7
-    return found + bytes([of])
+    return unsigned(of + 1)
+
+
+def _metadata_log(fields: bytes) -> bytes:
+    """A list of topics with the metadata log's one partition, whose other `fields` are given."""
+    partitions = _compact_array([pack(">i", 0) + fields + TAGS])
+    return _compact_array([_compact_text(METADATA_TOPIC) + partitions + TAGS])
 
 
 def _ms(seconds: float) -> bytes:

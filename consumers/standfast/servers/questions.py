@@ -9,7 +9,6 @@ the time-out for a fast link; standfast.deadlines adds the round trips of a slow
 from __future__ import annotations
 
 import os
-import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -20,6 +19,7 @@ from typing import TYPE_CHECKING, TypeVar
 from standfast import clients, deadlines
 from standfast.protocol import requests
 from standfast.protocol.answer import Answer
+from standfast.protocol.exchange import exchange, received
 from standfast.protocol.requests import Request
 
 if TYPE_CHECKING:
@@ -114,7 +114,7 @@ def zookeeper_answer(address: str, word: str, timeout: float) -> str:
     with _asked(address, timeout) as (sock, deadline):
         sock.sendall(word.encode())
         answer = b""
-        while chunk := _received(sock, 65536, deadline):
+        while chunk := received(sock, 65536, deadline):
             answer += chunk
     return answer.decode("utf-8", "replace")
 
@@ -138,7 +138,7 @@ def kafka_answer(address: str, request: Request, timeout: float, anybody: bool =
     `timeout` in seconds; `anybody` as for clients.connection.
     """
     with _asked(address, timeout, anybody) as (sock, deadline):
-        return _answered(sock, request, deadline)
+        return exchange(sock, deadline, request)[0]
 
 
 def any_answer(brokers: Sequence[str], request: Request, seconds: float) -> Answer:
@@ -168,24 +168,12 @@ class Kept:
         deadline = time.monotonic() + timeout
         sock = self._open.pop(address, None) or clients.connection(address, timeout)
         try:
-            answer = _answered(sock, request, deadline)
+            (answer,) = exchange(sock, deadline, request)
         except OSError:
             sock.close()
             raise
         self._open[address] = sock
         return answer
-
-
-def _answered(sock: socket.socket, request: Request, deadline: float) -> bytes:
-    sock.settimeout(max(0.001, deadline - time.monotonic()))
-    sock.sendall(request.framed())
-    (size,) = struct.unpack(">i", _exactly(sock, 4, deadline))
-    if not 4 <= size <= LARGEST:
-        raise ConnectionError(f"an answer of {size} bytes: not Kafka's protocol")
-    return _exactly(sock, size, deadline)
-
-
-LARGEST = 1 << 26  # bytes: of an answer about some hundred thousand partitions
 
 
 def parse_metadata(answer: bytes) -> tuple[Metadata, dict[str, Partition]]:
@@ -241,21 +229,3 @@ def _asked(
     except OSError as error:
         # Without "[Errno 111]": these words end up in sentences for people.
         raise ConnectionError(error.strerror or str(error)) from error
-
-
-def _received(sock: socket.socket, most: int, deadline: float) -> bytes:
-    left = deadline - time.monotonic()
-    if left <= 0:
-        raise TimeoutError("timed out")
-    sock.settimeout(left)
-    return sock.recv(most)
-
-
-def _exactly(sock: socket.socket, size: int, deadline: float) -> bytes:
-    received = b""
-    while len(received) < size:
-        chunk = _received(sock, size - len(received), deadline)
-        if not chunk:
-            raise ConnectionError("the connection was closed before the answer came")
-        received += chunk
-    return received

@@ -1,0 +1,199 @@
+"""Read and change a KRaft cluster's metadata at its active controller.
+
+Controllers answer no Metadata request, so the metadata log is read as a broker reads it. That needs
+ClusterAction on the cluster, and works without any broker. The fetches carry no replica id, so
+DescribeQuorum lists no observer for them.
+
+Addresses are "ID@HOST:PORT", or "HOST:PORT" of a voter. A `timeout` is in seconds for a fast link,
+and bounds the whole call. Errors are OSError. A change that fails may still take effect.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+from typing import TYPE_CHECKING, Self
+
+from standfast import deadlines
+from standfast.kraft import leader, records, schemas
+from standfast.kraft.image import Image
+from standfast.kraft.leader import Connections, Declined, QuorumState, only_partition
+from standfast.protocol import requests
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping, Sequence
+
+    from standfast.protocol.flexible import Structure, Values
+    from standfast.protocol.requests import Request
+
+__all__ = ["Controllers", "Declined", "QuorumState", "describe"]
+
+LONGEST_VALUE = 32767  # bytes of a setting or a note
+ELECTION_NOT_NEEDED, NOT_REGISTERED = 84, 102
+
+
+def describe(address: str, timeout: float) -> QuorumState:
+    """What one controller knows, whether it leads or not, over a new connection."""
+    with closing(Connections()) as connections:
+        return connections.describe(address, _deadline(timeout))
+
+
+class Controllers:
+    """The controllers of one cluster, for one thread. The connections stay open until `close`.
+
+    Each call first finds the active controller, in one round trip, and fails if there is none.
+    `image` is a checkpoint to read on from.
+    """
+
+    def __init__(self, addresses: Sequence[str], image: Image | None = None) -> None:
+        self._addresses = list(addresses)
+        self._image = image.copy() if image else Image()
+        self._connections = Connections()
+        self.state = QuorumState(None, 0)  # the active controller's, as of the last call
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._connections.close()
+
+    def quorum(self, timeout: float) -> QuorumState:
+        """The state of the active controller, which a majority has confirmed."""
+        self._active(_deadline(timeout))
+        return self.state
+
+    def image(self, timeout: float) -> Image:
+        """Return the metadata: all that was committed before the call began, and nothing that is
+        not committed. A later call does not change it, and reads only what is new.
+
+        It starts again from the leader's snapshot, and so forgets the history in `eligible`, if
+        the log no longer has the last record that was read, or is another cluster's.
+        """
+        deadline = _deadline(timeout)
+        address, image = self._active(deadline), self._image
+        cluster, response = self._connections.ask(
+            address,
+            deadline,
+            (requests.describe_cluster(), schemas.DESCRIBE_CLUSTER),
+            self._fetch(image.offset, image.epoch if image.epoch <= self.state.epoch else 0),
+        )
+        _complain(cluster)
+        found = _fetched(response)
+        foreign = image.cluster_id != cluster["cluster_id"] or image.epoch > self.state.epoch
+        if image.offset and (foreign or "diverging" in found):
+            image = type(image)()
+            found = _fetched(*self._connections.ask(address, deadline, self._fetch(0, 0)))
+        if "snapshot" in found:
+            at = found["snapshot"]["offset"], found["snapshot"]["epoch"]
+            image = image.of_snapshot(self._snapshot(address, deadline, *at), *at)
+            found = _fetched(*self._connections.ask(address, deadline, self._fetch(*at)))
+        image.cluster_id, self._image = cluster["cluster_id"], image
+        image.follow(self._log(address, deadline, found))
+        return image.copy()
+
+    def unregister(self, broker: int, timeout: float) -> bool:
+        """Remove a broker's registration, and the broker from each ISR that has another member.
+        Returns False if it had none. A live broker does not register again until it restarts.
+        """
+        asked = requests.unregister_broker(broker), schemas.UNREGISTER_BROKER
+        response = self._change(asked, timeout)
+        _complain(response, f"to unregister broker {broker}", NOT_REGISTERED)
+        return not response["error"]
+
+    def alter_configs(
+        self, changes: Mapping[tuple[int, str], Mapping[str, str | None]], timeout: float
+    ) -> None:
+        """Set, or with None delete, settings of (image.TOPIC, name) and notes of image.CLUSTER.
+
+        Kafka commits at once the changes of all resources that it finds valid. One that it
+        declines, such as a deleted topic, does not hold back the others.
+        """
+        for settings in changes.values():
+            for key, value in settings.items():
+                if value and len(value.encode()) > LONGEST_VALUE:
+                    raise OSError(f"the value of {key} is longer than {LONGEST_VALUE} bytes")
+        response = self._change((requests.alter_configs(changes), schemas.ALTER_CONFIGS), timeout)
+        for resource in response["resources"]:
+            _complain(resource, f"the settings of {resource['name'] or 'the cluster'}")
+
+    def reorder(self, wanted: Mapping[tuple[str, int], Sequence[int]], timeout: float) -> None:
+        """Assign replicas by topic and partition. The same ones in another order move no data."""
+        request = requests.alter_partition_reassignments(wanted, timeout)
+        response = self._change((request, schemas.ALTER_PARTITION_REASSIGNMENTS), timeout)
+        _complain_of_partitions(response, "to reorder the replicas")
+
+    def elect(self, partitions: Collection[tuple[str, int]], unclean: bool, timeout: float) -> None:
+        """Elect the first replica where it is in sync. With `unclean`, give each partition that has
+        no leader its first replica on an unfenced broker, in sync or not.
+        """
+        asked = requests.elect_leaders(partitions, unclean, timeout), schemas.ELECT_LEADERS
+        _complain_of_partitions(self._change(asked, timeout), "an election", ELECTION_NOT_NEEDED)
+
+    def _active(self, deadline: float) -> str:
+        address, self.state = leader.find(self._connections, self._addresses, deadline)
+        return address
+
+    def _change(self, asked: tuple[Request, Structure], timeout: float) -> Values:
+        """Sent once: only the caller knows whether a change is still right a moment later."""
+        deadline = _deadline(timeout)
+        return self._connections.ask(self._active(deadline), deadline, asked)[0]
+
+    def _fetch(self, offset: int, epoch: int) -> tuple[Request, Structure]:
+        return requests.fetch(self.state.epoch, offset, epoch), schemas.FETCH
+
+    def _log(self, address: str, deadline: float, found: Values) -> Iterator[records.Record]:
+        """Yield the committed records of the fetch `found`, and of further ones up to the high
+        watermark that was confirmed. A response also has records that are not committed.
+        """
+        offset, epoch = self._image.offset, self._image.epoch
+        while True:
+            start = offset
+            for record in records.read(found["records"] or b""):
+                if record.offset >= found["high_watermark"]:
+                    break
+                if record.offset > offset:
+                    raise OSError(f"the metadata log lacks offset {offset}")
+                offset, epoch = record.offset + 1, record.epoch
+                yield record
+            if offset >= self.state.high_watermark:
+                return
+            if offset <= start:
+                raise OSError(f"the active controller sends no metadata from offset {offset} on")
+            found = _fetched(*self._connections.ask(address, deadline, self._fetch(offset, epoch)))
+
+    def _snapshot(
+        self, address: str, deadline: float, offset: int, epoch: int
+    ) -> list[records.Record]:
+        content = b""
+        while True:
+            request = requests.fetch_snapshot(self.state.epoch, offset, epoch, len(content))
+            asked = request, schemas.FETCH_SNAPSHOT
+            part = _fetched(*self._connections.ask(address, deadline, asked))
+            content += part["content"]
+            if len(content) >= part["size"]:
+                return records.read_snapshot(content)
+
+
+def _deadline(timeout: float) -> float:
+    return time.monotonic() + deadlines.stretched(timeout)
+
+
+def _fetched(response: Values) -> Values:
+    found = only_partition(response)
+    _complain(found, "a fetch of the metadata")
+    return found
+
+
+def _complain(outcome: Values, about: str = "", harmless: int = 0) -> None:
+    if outcome["error"] not in (0, harmless):
+        raise Declined(outcome["error"], outcome.get("message"), about)
+
+
+def _complain_of_partitions(response: Values, about: str, harmless: int = 0) -> None:
+    _complain(response, about)
+    for topic in response["topics"]:
+        for outcome in topic["partitions"]:
+            _complain(outcome, f"{about} for {topic['name']}-{outcome['partition']}", harmless)
