@@ -20,6 +20,7 @@ from pathlib import Path
 from fabric import Task  # type: ignore[import-untyped]
 from invoke import Context
 
+from standfastctl.cluster import modes
 from standfastctl.errors import die, ending
 
 
@@ -91,6 +92,10 @@ def command(
             elif given.get("without"):
                 os.environ["WITHOUT"] = str(given["without"])
             with ending(name, closed=closed):
+                if name in modes.LIMITED:
+                    from standfastctl import tasks
+
+                    tasks.refuse_unsupported(name)
                 sys.exit(body(context, **given))
 
         parameters = list(inspect.signature(body).parameters)[1:]
@@ -474,8 +479,8 @@ def replace(
 ) -> int:
     """Replace dead machines with new ones.
 
-    A new machine must be running and bare. It takes the old one's name and ids. Run it again to
-    resume.
+    A new machine must be running and bare. It takes the old one's name and ids. On KRaft this also
+    formats and refills a machine whose data folder was emptied. Run it again to resume.
     """
     from standfastctl.tasks.replace import replace
 
@@ -486,7 +491,8 @@ def replace(
 def move_voter(_: Context, dry: bool = False, yes: bool = False) -> int:
     """Change ZooKeeper's voters to those of the inventory, one at a time.
 
-    Each step is a deploy and a roll. Run it again to resume.
+    Each step is a deploy and a roll. Run it again to resume. It refuses on KRaft, whose voters are
+    fixed by the first deploy.
     """
     from standfastctl.tasks.voters import move
 
@@ -524,7 +530,8 @@ def certs(_: Context, json: bool = False, without: str = "") -> int:
 def renew(_: Context, identity: str = "all", without: str = "") -> int:
     """Issue new certificates, and make the servers load them.
 
-    It needs only SSH, so it works after all certificates have expired.
+    It needs only SSH, so it works after all certificates have expired. On KRaft the servers
+    restart, one at a time.
     """
     from standfastctl.tasks.identity import renew
 
@@ -559,10 +566,11 @@ def identity(_: Context, name: str, installed: bool = False, pkcs12: bool = Fals
 def authority(
     _: Context, retire: bool = False, yes: bool = False, lost: bool = False, without: str = ""
 ) -> int:
-    """Rotate the certificate authorities, without a restart.
+    """Rotate the certificate authorities, without downtime.
 
     The first step makes the cluster trust the old and the new ones. Copy the applications' new
     certificates to their machines, then run it with `--retire`. Run either step again to resume.
+    On KRaft the servers restart, one at a time.
     """
     from standfastctl.tasks.identity import succession
 
@@ -588,7 +596,7 @@ def secure(
     """Move a running cluster from plaintext to TLS.
 
     Each stage is a deploy and a roll. It pauses at the stage at which applications can move to TLS.
-    Run it again to resume.
+    Run it again to resume. It refuses on KRaft, which has TLS from the start.
     """
     from standfastctl.tasks.secure import secure
 

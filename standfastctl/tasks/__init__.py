@@ -12,6 +12,7 @@ from rich.console import Console
 from standfastctl import connect
 from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE
@@ -20,6 +21,12 @@ from standfastctl.tasks import lock
 
 WIDE = 120  # columns, where there is no terminal
 T = TypeVar("T")
+
+
+def refuse_unsupported(task: str) -> None:
+    """Exit with 1 if the cluster's mode does not offer this command."""
+    if no := modes.of(connect.cluster()).refused.get(task):
+        connect.die(f"{task}: refused, and nothing was changed: {no.why}\nnext: {no.instead}")
 
 
 def render(

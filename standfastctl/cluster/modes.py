@@ -1,0 +1,64 @@
+"""What the commands must do differently with ZooKeeper and with KRaft, and which ones refuse."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # commands.py imports this module before any inventory is loaded
+    from standfastctl.cluster.model import Cluster, Metadata
+
+
+@dataclass(frozen=True)
+class Unsupported:
+    """Why a command cannot be offered, and what to do `instead`."""
+
+    why: str
+    instead: str
+
+
+@dataclass(frozen=True)
+class Mode:
+    """`formatted`: a server does not start on an empty data folder. `static`: a broker cannot reach
+    an active controller whose address is not in its file. `registrations`: a stopped broker stays
+    registered. `refused` has the commands that are not offered, by name.
+    """
+
+    formatted: bool = False
+    static: bool = False
+    registrations: bool = False
+    refused: Mapping[str, Unsupported] = field(default_factory=dict)
+
+
+MODES: Mapping[Metadata, Mode] = {
+    "zookeeper": Mode(),
+    "kraft": Mode(
+        formatted=True,
+        static=True,
+        registrations=True,
+        refused={
+            "move-voter": Unsupported(
+                "Kafka has no safe way to change the voters of a static KRaft quorum",
+                "keep the deployed voters' ids in the inventory; standfastctl replace moves one to "
+                "another machine, and only a new cluster can have other voters",
+            ),
+            "secure": Unsupported(
+                "a KRaft cluster has TLS from its first start",
+                "standfastctl certs lists its certificates",
+            ),
+        },
+    ),
+}
+LIMITED = frozenset(name for mode in MODES.values() for name in mode.refused)
+
+
+def of(cluster: Cluster) -> Mode:
+    """The cluster's mode."""
+    return MODES[cluster.metadata]
+
+
+def advice(cluster: Cluster, command: str) -> str:
+    """Return a command as advice: its line, or its alternative where it would refuse."""
+    refused = of(cluster).refused.get(command)
+    return refused.instead if refused else f"standfastctl {command}"

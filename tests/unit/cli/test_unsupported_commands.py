@@ -1,0 +1,35 @@
+"""A command that the cluster's mode does not offer refuses before it does anything."""
+
+from dataclasses import replace
+
+import pytest
+from invoke import Context
+
+from standfastctl import connect
+from standfastctl.cluster import modes
+from standfastctl.commands import COMMANDS
+from standfastctl.tasks.secure import secure
+from standfastctl.tasks.voters import move
+from tests.unit.verify_base import lab
+
+
+@pytest.mark.parametrize(("name", "module"), [("move-voter", move), ("secure", secure)])
+@pytest.mark.parametrize("metadata", modes.MODES)
+def test_it_runs_with_zookeeper_alone(name, module, metadata, monkeypatch, capsys):
+    cluster = replace(lab(), metadata=metadata)
+    monkeypatch.setattr(connect, "cluster", lambda: cluster)
+    monkeypatch.setattr(module, "main", lambda *_: 7)
+    with pytest.raises(SystemExit) as ended:
+        COMMANDS[name].task.body(Context())
+    said, advice = capsys.readouterr().err, modes.advice(cluster, name)
+    if metadata == "zookeeper":
+        assert (ended.value.code, said, advice) == (7, "", f"standfastctl {name}")
+    else:
+        assert ended.value.code == 1
+        assert "KRaft" in said
+        assert f"next: {advice}" in said
+        assert not set(advice.split()) & modes.LIMITED
+
+
+def test_the_table_names_only_commands():
+    assert COMMANDS.keys() >= modes.LIMITED
