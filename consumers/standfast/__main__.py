@@ -36,6 +36,7 @@ SUBCOMMANDS = {
     "guardian": "standfast.guardian.guardian",
     "gate": "standfast.gate.command",
     "ensemble": "standfast.ensemble.command",
+    "format": "standfast.on_disk.format",
     "copies": "standfast.on_disk.copies",
     "ask": "standfast.servers.ask",
     "topics": "standfast.topics.command",
@@ -61,9 +62,10 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   events      print what happened on this machine, as JSON
   page        serve the cluster's page, on a monitor
   gate        keep a server from starting on a damaged copy
+  format      format the disk of a KRaft broker or controller, once
   copies      print how far this broker's copies of partitions go
   ask         print what the cluster's Kafka and ZooKeeper say, as JSON
-  ensemble    narrow ZooKeeper's ensemble to the voters that are left, and end that
+  ensemble    narrow the quorum to the voters that are left, and end that
   guardian    let the last broker alive take writes alone, and end that again
   deregister  take a dead broker's registration out of ZooKeeper
 

@@ -64,7 +64,8 @@ def batches(
     """
     with path.open("rb") as file:
         data = Content(file)
-        least, epoch, end = int(path.stem), -1, len(data)
+        least = int(path.stem) if path.stem.isdigit() else 0  # a KRaft snapshot counts from 0
+        epoch, end = -1, len(data)
         try:
             while position < end and (batch := _batch(data, position, least, epoch, check)):
                 yield batch
