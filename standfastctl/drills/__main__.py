@@ -36,7 +36,8 @@ def main(arguments: list[str] | None = None) -> int:
     try:
         plan = schedule(options.seed, names(cluster), _wanted(options), only)
     except ValueError as error:
-        connect.die(f"--only: {error}; there are: {'; '.join(faults.KINDS)}", code=2)
+        there = "; ".join(kind for kind in faults.KINDS if faults.places(kind, names(cluster)))
+        connect.die(f"--only: {error}; there are: {there}", code=2)
     if options.plan:
         for batch in plan:
             print(" | ".join(map(str, batch)))
@@ -102,6 +103,7 @@ def names(cluster: Cluster) -> Names:
         tuple(n for n, c in cluster.consumers.items() if isinstance(c, Collector)),
         tuple(n for n, c in cluster.consumers.items() if isinstance(c, Script)),
         tuple(aide for aide in AIDES if aide != "metrics"),  # node_exporter has no watchdog
+        voter=cluster.quorum.service,
     )
 
 

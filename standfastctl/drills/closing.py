@@ -24,7 +24,7 @@ KINDS = {"sqlite": "SQLite on each host", "postgresql": "PostgreSQL"}
 # Seconds without an acknowledgement that are aimed at.
 TARGETS = {
     "consumer's kill -9": 3.0,
-    "broker's kill -9 (the controller)": 1.5,
+    "broker's kill -9": 1.5,
     "machine's silent death (the controller)": 8.0,
     "second machine's silent death": 9.0,
     "all three powered on again, after sshd answers": 30.0,

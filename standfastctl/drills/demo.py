@@ -168,10 +168,10 @@ class Demo:
         self.screen.say(f"systemd restarted it; it reads on ({self.felt()})", "green")
 
     def kill_broker(self) -> None:
-        """kill -9 of the broker that is the controller."""
+        """kill -9 of the broker on the controller's machine."""
         host = self.controller()
-        self.screen.say(f"kill -9: the broker on {host}, the cluster's controller", "bold yellow")
-        self.kill(host, "kafka.service", "broker's kill -9 (the controller)")
+        self.screen.say(f"kill -9: the broker on {host}, the controller's machine", "bold yellow")
+        self.kill(host, "kafka.service", "broker's kill -9")
         self.screen.say(f"it is back, every replica in sync again ({self.felt()})", "green")
 
     def climb(self) -> None:
@@ -180,8 +180,9 @@ class Demo:
         self.die(host, f"{host} dies: its cable first, then every process at once. It says nothing")
         self.lives_on("machine's silent death (the controller)", "the others lead every partition")
         self.seen_as("degraded")
-        host = self.controller()
-        (last,) = set(self.cluster.hosts) - {*self.killed, host}
+        left = [name for name in self.cluster.hosts if name not in self.killed]
+        second = wait_until(self.stream.seen.controller, LONG, "the cluster to have a controller")
+        host, last = sorted(left, key=lambda name: name != second)
         self.die(host, f"{host} dies as well. Nothing may be written now: {last} is alone")
         self.lives_on("second machine's silent death", f"{last}'s guardian lets it write alone")
         self.seen_as("last stand")
@@ -255,8 +256,11 @@ class Demo:
             self.stream.healthy()
 
     def controller(self) -> str:
-        """The machine whose broker is the controller."""
+        """Return the host of Kafka's controller, which is moved there if a witness has it."""
         seen, what = self.stream.seen, "the cluster to have a controller"
+        if wait_until(seen.controller, LONG, what) in self.cluster.witnesses:
+            self.screen.say("a witness has the active controller: it hands over to a host")
+            seen.voters.lead_on_a_host()
         return wait_until(seen.controller, LONG, what)
 
     def felt(self) -> str:

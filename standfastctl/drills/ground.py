@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from standfastctl import connect
-from standfastctl.cluster.files.layout import BIN
+from standfastctl.cluster.files.layout import BIN, UNITS
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts, power
 from standfastctl.drills.outside import outside
@@ -125,23 +125,6 @@ class Ground:
         targets = set(targets)
         return [aim for aim, host in self.aims().items() if host in targets]
 
-    def lead_on_a_host(self) -> None:
-        """If a witness leads the voters, stop the witnesses' voters until a host leads."""
-        resting, unit = list(self.cluster.witnesses), self.cluster.quorum.unit
-        if wait_until(self.voters.leader, LONG, "a voter to lead", every=0.5) not in resting:
-            return
-
-        def host_leads() -> bool:
-            return self.voters.leader() in self.cluster.hosts
-
-        try:
-            connect.each(resting, lambda name: self.run(name, f"systemctl stop {unit}", 60))
-            wait_until(host_leads, LONG, "a host to lead the voters", every=0.5)
-        finally:
-            connect.each(resting, lambda name: self.run(name, f"systemctl start {unit}", 60))
-        self.voting()
-        self.flows()
-
     def coordinator(self, group: str) -> str:
         """The host that coordinates a group: the leader of its partition of the offsets' topic."""
         return self.stream.seen.coordinator(group)
@@ -151,16 +134,6 @@ class Ground:
     def in_sync(self, seconds: float = LONG) -> None:
         """Wait until every broker is there and every replica in sync, whoever leads."""
         self.stream.in_sync(seconds)
-
-    def voting(self, seconds: float = LONG) -> None:
-        """Wait until every voter leads or follows."""
-
-        def look() -> bool:
-            if idle := self.voters.idle():
-                raise NotYet(f"not those of {', '.join(idle)}")
-            return True
-
-        wait_until(look, seconds, "every voter to serve", every=0.5)
 
     def min_isr(self, seconds: float = LONG) -> None:
         """Wait until no guardian's last stand is in force any more."""
@@ -247,7 +220,7 @@ class Ground:
             f"nft delete table inet drill 2>/dev/null; rm -f {BALLAST} {BALLAST}-2; "
             f"{badsector.GONE}; "
             "systemctl stop drill-hungry 2>/dev/null; "
-            f"found=$(ls -d /run/systemd/system/*.d/{DROPIN} 2>/dev/null); "
+            f"found=$(ls -d /run/systemd/system/*.d/{DROPIN} {UNITS}/*.d/{DROPIN} 2>/dev/null); "
             '[ -z "$found" ] || { rm -f $found; systemctl daemon-reload; }; '
             f"systemctl kill --signal=CONT {names} 2>/dev/null; "
             f"systemctl start {names}; true",

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 class Planned:
     """One planned fault. `unit` is a service's name as the inventory has it ("" for none).
 
-    `aim`: a role (controller, coordinator, zookeeper leader); its holder becomes the first target.
+    `aim`: a role, such as controller or coordinator; its holder becomes the first target.
     `gap`: seconds between the targets' deaths, 0 for at once. `together`: what else is done at the
     same moment.
     """
@@ -39,3 +39,4 @@ class Names:
     scripts: tuple[str, ...] = ()
     aides: tuple[str, ...] = ("probe", "alert", "guardian")
     witnessed: tuple[str, ...] = ("probe", "alert")  # the aides that a witness runs too
+    voter: str = "zookeeper"  # the voters' service

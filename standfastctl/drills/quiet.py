@@ -16,6 +16,7 @@ import yaml
 from standfastctl import connect
 from standfastctl.cluster.inventory import strict_yaml
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.sizes import parse_heap
 from standfastctl.drills import monitor
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import roll
@@ -52,7 +53,9 @@ def main() -> int:
 def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[str]:
     """Deploy and roll other heap sizes in and out for `seconds`. Returns what was wrong."""
     tree = strict_yaml.read(cluster.path)
-    tree["kafka"]["heap"], tree["zookeeper"]["heap"] = "400M", "100M"
+    tree["kafka"]["heap"] = "400M"
+    section = cluster.quorum.service.removeprefix("kafka-")
+    tree.setdefault(section, {})["heap"] = f"{parse_heap(cluster.quorum.heap) // 2**20 + 4}M"
     (changed := folder / "changed.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
     began = time.time()
     with Stream(cluster, folder, rate=RATE, name="quiet") as stream:

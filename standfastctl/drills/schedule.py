@@ -14,10 +14,15 @@ from standfastctl.drills.plan import Names, Planned
 TOGETHER = 4  # light faults that may strike at the same moment
 # How many of each of these strike alone: the ladder's figures count only such faults.
 SINGLE = {"kill -9 of a collector": 7, "crash loop of a collector": 2}
-OFTEN = 40  # each kind in LADDER strikes at least once in so many faults: its figures need that
-LADDER = (
-    "silent deaths in turn", "silent deaths at once", "power cut on all", "kill -9 of kafka",
-)  # fmt: skip
+# Each of these strikes at least once in so many faults: the ladder's figures need that.
+OFTEN = {
+    "silent deaths in turn": 40,
+    "silent deaths at once": 40,
+    "power cut on all": 40,
+    "kill -9 of kafka": 40,
+    "power cut on all with one replica emptied": 20,
+    "power cut on all with one host staying dead": 20,
+}
 Batch = tuple[Planned, ...]
 
 
@@ -27,11 +32,12 @@ def schedule(seed: int, names: Names, faults: int = 200, only: Sequence[str] = (
     Each kind has its share, and goes through all that it may hit before it hits anything again.
     The same seed gives the same plan. `only`: of these kinds alone (ValueError for unknown ones).
     """
-    if unknown := set(only) - set(KINDS):
-        raise ValueError(f"no such kind of fault: {', '.join(sorted(unknown))}")
     dice = random.Random(seed)
     decks = {kind: _deck(dice, kind, names) for kind in KINDS if places(kind, names)}
-    wanted = _shares(dice, {k: KINDS[k].share for k in decks if not only or k in only}, faults)
+    if unknown := set(only) - set(decks):
+        raise ValueError(f"no such kind of fault: {', '.join(sorted(unknown))}")
+    shares = {kind: KINDS[kind].share for kind in decks if not only or kind in only}
+    wanted = _shares(dice, shares, faults, names.voter)
     heavy: list[Batch] = []
     light: list[Planned] = []
     for kind in wanted:
@@ -55,9 +61,9 @@ def flat(batches: Sequence[Batch]) -> list[Planned]:
     return [planned for batch in batches for planned in batch]
 
 
-def _shares(dice: random.Random, shares: dict[str, float], faults: int) -> list[str]:
+def _shares(dice: random.Random, shares: dict[str, float], faults: int, voter: str) -> list[str]:
     """Return the kinds, shuffled, each as often as its share says; `faults` in all, at least."""
-    names = Names(("1", "2", "3"), ("4",), ("5",), ("6",), ("7",))
+    names = Names(("1", "2", "3"), ("4",), ("5",), ("6",), ("7",), voter=voter)
     size = {
         kind: sum(counted(Planned(kind, t, u, a, g)) for t, u, a, g in places(kind, names))
         / max(1, len(places(kind, names)))
@@ -68,8 +74,8 @@ def _shares(dice: random.Random, shares: dict[str, float], faults: int) -> list[
     for kind, share in shares.items():
         exact = share * faults / total
         often = int(exact) + (dice.random() < exact - int(exact))
-        if kind in LADDER:
-            often = max(often, ceil(faults / OFTEN))
+        if kind in OFTEN:
+            often = max(often, ceil(faults / OFTEN[kind]))
         wanted += [kind] * often
     filling = sorted(shares, key=lambda kind: (KINDS[kind].seconds, kind))[:5]
     while sum(size[kind] for kind in wanted) < faults:

@@ -6,12 +6,26 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import combinations, permutations
 
-from standfastctl.drills.faults import cuts, damage, disks, machines, memory, mistakes, processes
+from standfastctl.cluster.model import CONTROLLER
+from standfastctl.drills.faults import (
+    blackouts,
+    cuts,
+    damage,
+    disks,
+    machines,
+    memory,
+    mistakes,
+    processes,
+)
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.plan import Names, Planned
 
 Place = tuple[tuple[str, ...], str, str, float]  # target machines, unit, aim, gap in seconds
-AIMS = ("controller", "coordinator", "zookeeper leader")
+# By the voters' service. With KRaft the controller is the voters' leader.
+AIMS = {
+    "zookeeper": ("controller", "coordinator", "zookeeper leader"),
+    CONTROLLER: ("controller", "coordinator"),
+}
 
 
 @dataclass(frozen=True)
@@ -19,6 +33,7 @@ class Kind:
     """A kind of fault. `light` ones may strike several hosts at the same moment.
 
     `share`: how many of 200 faults are of this kind. `seconds`: how long one takes on the lab.
+    `voter`: the service that the cluster's voters must run, if the kind is for one mode alone.
     """
 
     do: Callable[[Ground, Planned], None]
@@ -26,6 +41,7 @@ class Kind:
     share: float
     seconds: float
     light: bool = False
+    voter: str = ""
 
 
 # --- targets ---
@@ -40,7 +56,7 @@ def _units(*services: str) -> Callable[[Names], list[Place]]:
             }  # fmt: skip
             for unit in every.get(service, (service,)):
                 at = names.hosts
-                if unit == "zookeeper" or unit in names.witnessed:
+                if unit == names.voter or unit in names.witnessed:
                     at += names.witnesses
                 found += [((host,), unit, "", 0.0) for host in at]
         return found
@@ -65,7 +81,7 @@ _all_together = _hosts(lambda hosts: [hosts])
 
 def _one(names: Names) -> list[Place]:
     """Return a place for each host, and one for each of AIMS."""
-    aimed = zip(names.hosts, AIMS, strict=False)
+    aimed = zip(names.hosts, AIMS[names.voter], strict=False)
     return _each_host(names) + [((host,), "", aim, 0.0) for host, aim in aimed]
 
 
@@ -73,7 +89,9 @@ def _in_turn(names: Names) -> list[Place]:
     """Return each ordered pair of hosts, 6 s apart, and such a pair for each aim."""
     pairs = list(permutations(names.hosts, 2))
     found: list[Place] = [(pair, "", "", 6.0) for pair in pairs]
-    return found + [(pair, "", aim, 6.0) for pair, aim in zip(pairs, AIMS, strict=False)]
+    return found + [
+        (pair, "", aim, 6.0) for pair, aim in zip(pairs, AIMS[names.voter], strict=False)
+    ]
 
 
 def _two_at_once(names: Names) -> list[Place]:
@@ -81,7 +99,9 @@ def _two_at_once(names: Names) -> list[Place]:
     both = list(combinations(names.hosts, 2))
     found: list[Place] = [(pair, "", "", 0.0) for pair in both]
     found += [(pair, "", "", 1.0) for pair in permutations(names.hosts, 2)]
-    return found + [(pair, "", aim, 0.0) for pair, aim in zip(both, AIMS, strict=False)]
+    return found + [
+        (pair, "", aim, 0.0) for pair, aim in zip(both, AIMS[names.voter], strict=False)
+    ]
 
 
 def _all_at_once(names: Names) -> list[Place]:
@@ -93,6 +113,15 @@ def _all_at_once(names: Names) -> list[Place]:
 
 def _damaged_first(names: Names) -> list[Place]:
     return [((host, *(h for h in names.hosts if h != host)), "", "", 0.0) for host in names.hosts]
+
+
+def _active(names: Names) -> list[Place]:
+    return [(names.hosts[:1], names.voter, "controller", 0.0)]
+
+
+def _or_the_last(names: Names) -> list[Place]:
+    """Return a place for each host, and as many for whichever is left in the ISR."""
+    return [((host,), "", aim, 0.0) for host in names.hosts for aim in ("", blackouts.LAST)]
 
 
 def _witness(names: Names) -> list[Place]:
@@ -109,20 +138,28 @@ def _database(names: Names) -> list[Place]:
 
 # --- the kinds: the function, where it strikes, how many of 200, seconds ---
 
+
+def _of_voters(
+    what: str, do: Callable[[Ground, Planned], None], share: float, seconds: float
+) -> dict[str, Kind]:
+    return {f"{what} of {of}": Kind(do, _units(of), share, seconds, voter=of) for of in AIMS}
+
+
+# A seed's plan depends on the order and the shares of its mode's kinds.
 KILL, STOP, LOOP = processes.kill, processes.hang, processes.loop
 KINDS: dict[str, Kind] = {
     "kill -9 of kafka": Kind(KILL, _units("kafka"), 6, 18),
-    "kill -9 of zookeeper": Kind(KILL, _units("zookeeper"), 5, 6),
+    **_of_voters("kill -9", KILL, 5, 6),
     "kill -9 of a collector": Kind(KILL, _units("collectors"), 26, 5, light=True),
     "kill -9 of a script": Kind(KILL, _units("scripts"), 20, 4, light=True),
     "kill -9 of an aide": Kind(KILL, _units("aides"), 36, 4, light=True),
     "SIGSTOP of kafka": Kind(STOP, _units("kafka"), 1, 45),
-    "SIGSTOP of zookeeper": Kind(STOP, _units("zookeeper"), 1, 30),
+    **_of_voters("SIGSTOP", STOP, 1, 30),
     "SIGSTOP of a collector": Kind(STOP, _units("collectors"), 8, 16, light=True),
     "SIGSTOP of a script": Kind(STOP, _units("scripts"), 5, 16, light=True),
     "SIGSTOP of an aide": Kind(STOP, _units("aides"), 7, 25, light=True),
     "crash loop of kafka": Kind(LOOP, _units("kafka"), 1, 45),
-    "crash loop of zookeeper": Kind(LOOP, _units("zookeeper"), 1, 25),
+    **_of_voters("crash loop", LOOP, 1, 25),
     "crash loop of a collector": Kind(LOOP, _units("collectors"), 6, 36, light=True),
     "crash loop of a script": Kind(LOOP, _units("scripts"), 3, 24, light=True),
     "crash loop of an aide": Kind(LOOP, _units("aides"), 4, 24, light=True),
@@ -158,26 +195,40 @@ KINDS: dict[str, Kind] = {
     "a column that nobody fills": Kind(mistakes.column, _database, 1, 40),
     "poison record": Kind(mistakes.poison, _each_host, 2, 12),
     "clock behind": Kind(mistakes.clock, _each_host, 1, 40),
-    **{kind: Kind(damage.damaged, _each_host, 0.7, 40) for kind in damage.KINDS},
-    **{kind: Kind(damage.damaged, _each_host, 1, 40) for kind in damage.SECTORS},
+    **{
+        kind: Kind(damage.damaged, _each_host, share, 40, voter=harm.voter)
+        for kinds, share in ((damage.KINDS, 0.7), (damage.SECTORS, 1))
+        for kind, harm in kinds.items()
+    },
     "damage on every host and the power cut on all three": Kind(
         damage.everywhere, _each_order, 1, 75
     ),
     **{
-        kind + damage.POWER: Kind(damage.with_power, _damaged_first, 0.25, 70)
-        for kind in damage.KINDS
+        kind + damage.POWER: Kind(damage.with_power, _damaged_first, 0.25, 70, voter=harm.voter)
+        for kind, harm in damage.KINDS.items()
     },
+    "kill -9 of the active controller": Kind(KILL, _active, 2, 8, voter=CONTROLLER),
+    "SIGSTOP of the active controller": Kind(STOP, _active, 1, 30, voter=CONTROLLER),
+    "live broker unregistered": Kind(processes.unregistered, _each_host, 1, 30, voter=CONTROLLER),
+    "power cut on all with one replica emptied": Kind(
+        blackouts.emptied, _or_the_last, 5, 55, voter=CONTROLLER
+    ),
+    "power cut on all with one host staying dead": Kind(
+        blackouts.stays_dead, _or_the_last, 5, 70, voter=CONTROLLER
+    ),
 }
 NOT_HERE = {
     "clock jumps under a running process": "the hosts of a lab share this machine's clock, which "
     "cannot be set; what a start makes of a wrong one is drilled (clock behind)",
+    "a wholly emptied disk, with KRaft": "no start formats a disk, so an operator must act; the "
+    "faults that delete a server's data leave its meta.properties",
     "slow links": "this kernel has no netem",
 }
 
 
 def places(kind: str, names: Names) -> list[Place]:
     """Return the places where a kind of fault may strike: its row of the matrix."""
-    return KINDS[kind].where(names)
+    return KINDS[kind].where(names) if KINDS[kind].voter in ("", names.voter) else []
 
 
 def matrix(names: Names) -> list[Planned]:

@@ -11,29 +11,44 @@ from __future__ import annotations
 
 import shlex
 import time
+from typing import NamedTuple
 
-from standfastctl.cluster.files.layout import DATA, KAFKA, SNAPSHOTS, TRANSACTIONS, ZOOKEEPER
+from standfastctl.cluster.files.layout import (
+    DATA,
+    KAFKA,
+    METADATA,
+    SETS,
+    SNAPSHOTS,
+    TRANSACTIONS,
+    ZOOKEEPER,
+)
+from standfastctl.cluster.model import CONTROLLER
 from standfastctl.drills.faults.machines import back
-from standfastctl.drills.ground import Entry, Ground
+from standfastctl.drills.ground import DROPIN, Entry, Ground
 from standfastctl.drills.plan import Planned
-from standfastctl.drills.wait import now
+from standfastctl.drills.voters.kraft import LOG
+from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.lab import badsector
 
+# A voter's files, of which the newest is damaged.
+VOTERS = {
+    "zookeeper": f"{TRANSACTIONS}/version-2/log.*",
+    "snapshot": f"{SNAPSHOTS}/version-2/snapshot.*",
+    "metadata": f"{METADATA}/{LOG}/*.log",
+    "checkpoint": f"{METADATA}/{LOG}/*[1-9]*.checkpoint",  # not the one that formatting writes
+    "quorum-state": f"{METADATA}/{LOG}/quorum-state",
+}
 # Chooses the largest file of a kind, in a topic or in one partition, and a byte of it. Prints both,
 # and flips a bit there unless told to "see" only. A file's preallocated end of zeros is left alone.
 FLIP = (
     f"""
-data, snapshots, transactions = "{DATA}", "{SNAPSHOTS}", "{TRANSACTIONS}"
+data, voters = "{DATA}", {VOTERS}
 """
     + """
 import glob, os, sys
 what, topic, number, flip = sys.argv[1:] + ['[0-9]*', 'flip'][len(sys.argv) - 3:]
-if what == 'zookeeper':
-    files = glob.glob(transactions + "/version-2/log.*")
-    files = sorted(files, key=os.path.getmtime)[-1:]
-elif what == 'snapshot':
-    files = glob.glob(snapshots + "/version-2/snapshot.*")
-    files = sorted(files, key=os.path.getmtime)[-1:]
+if what in voters:
+    files = sorted(glob.glob(voters[what]), key=os.path.getmtime)[-1:]
 else:
     places = glob.glob(f"{data}/{topic}-{number}")
     logs = [sorted(glob.glob(d + "/*.log")) for d in places]
@@ -46,7 +61,7 @@ if not files:
 path = max(files, key=os.path.getsize)
 with open(path, 'r+b') as file:
     used = len(file.read().rstrip(b'\\0'))
-    if used < 200:
+    if used < (20 if what == 'quorum-state' else 200):
         sys.exit(path + ' holds nothing yet')
     at = used // 2
     print(path, 'at byte', at)
@@ -60,17 +75,44 @@ with open(path, 'r+b') as file:
     os.fsync(file.fileno())
 """
 )
+
+
+class Harm(NamedTuple):
+    """Whose files are damaged, and which as FLIP names them ("": all are deleted). `voter` is the
+    service that the cluster's voters must run, or "" for any.
+    """
+
+    service: str
+    what: str
+    voter: str = ""
+
+
 KINDS = {
-    "bit flipped in the active segment": ("kafka", "active"),
-    "bit flipped in a closed segment": ("kafka", "closed"),
-    "bit flipped in ZooKeeper's log": ("zookeeper", "zookeeper"),
-    "bit flipped in ZooKeeper's snapshot": ("zookeeper", "snapshot"),
-    "Kafka's files deleted": ("kafka", ""),
-    "ZooKeeper's files deleted": ("zookeeper", ""),
+    "bit flipped in the active segment": Harm("kafka", "active"),
+    "bit flipped in a closed segment": Harm("kafka", "closed"),
+    "bit flipped in ZooKeeper's log": Harm("zookeeper", "zookeeper", "zookeeper"),
+    "bit flipped in ZooKeeper's snapshot": Harm("zookeeper", "snapshot", "zookeeper"),
+    "Kafka's files deleted": Harm("kafka", "", "zookeeper"),
+    "ZooKeeper's files deleted": Harm("zookeeper", "", "zookeeper"),
+    "bit flipped in a controller's log": Harm(CONTROLLER, "metadata", CONTROLLER),
+    "bit flipped in a controller's snapshot": Harm(CONTROLLER, "checkpoint", CONTROLLER),
+    "bit flipped in a controller's quorum-state": Harm(CONTROLLER, "quorum-state", CONTROLLER),
+    "Kafka's logs and checkpoints deleted": Harm("kafka", "", CONTROLLER),
+    "a controller's log deleted": Harm(CONTROLLER, "", CONTROLLER),
 }
 SECTORS = {
-    "bad sector under the active segment": ("kafka", "active"),
-    "bad sector under ZooKeeper's log": ("zookeeper", "zookeeper"),
+    "bad sector under the active segment": Harm("kafka", "active"),
+    "bad sector under ZooKeeper's log": Harm("zookeeper", "zookeeper", "zookeeper"),
+    "bad sector under a controller's log": Harm(CONTROLLER, "metadata", CONTROLLER),
+}
+# What deletes a server's data, by the voters' service and the server's. With KRaft meta.properties
+# stays: no start formats a disk, so a server without that file waits for an operator.
+ALL_BUT_META = "-mindepth 1 -maxdepth 1 ! -name meta.properties -exec rm -rf {} +"
+DELETE = {
+    ("zookeeper", "kafka"): f"rm -rf {DATA}/*; sync -f {KAFKA}",
+    ("zookeeper", "zookeeper"): f"rm -rf {ZOOKEEPER}/*/version-2; sync -f {ZOOKEEPER}",
+    (CONTROLLER, "kafka"): f"find {DATA} {ALL_BUT_META}; sync -f {DATA}",
+    (CONTROLLER, CONTROLLER): f"find {METADATA} {ALL_BUT_META}; sync -f {METADATA}",
 }
 EVERY_SEGMENT = f"install -o kafka /dev/null {KAFKA}/check-every-segment; sync"
 POWER = " and the power cut on all three"
@@ -80,7 +122,8 @@ ALONE = 10.0  # seconds for which the damaged host is the only one that is on
 def damaged(it: Ground, planned: Planned) -> None:
     """Kill a server, damage its files, start it, and wait until it has mended itself."""
     (host,) = planned.targets
-    service, what = {**KINDS, **SECTORS}[planned.kind]
+    service, what, _ = {**KINDS, **SECTORS}[planned.kind]
+    _prepare(it, host, what)
     with it.fault(planned.kind, "data", planned.targets, service) as entry:
         entry.aimed = it.aimed([host])
         it.run(host, f"systemctl kill -s KILL {service}; systemctl stop {service}", 60)
@@ -103,7 +146,8 @@ def damaged(it: Ground, planned: Planned) -> None:
 def with_power(it: Ground, planned: Planned) -> None:
     """Damage one host's files, cut the power of all three, and boot the damaged host first."""
     host, *others = planned.targets
-    service, what = KINDS[planned.kind.removesuffix(POWER)]
+    service, what, _ = KINDS[planned.kind.removesuffix(POWER)]
+    _prepare(it, host, what)
     try:
         with it.fault(planned.kind, "data", planned.targets, service) as entry:
             entry.aimed = it.aimed([host])
@@ -142,7 +186,35 @@ def _mended(it: Ground) -> None:
     it.running()
     it.in_sync()
     it.flows()
-    it.voting(60)
+    it.voters.serve(60)
+
+
+def _prepare(it: Ground, host: str, what: str) -> None:
+    """If a controller's snapshot is to be damaged and it has none, run it for a moment with a short
+    interval between snapshots. By itself it may take an hour to write one.
+    """
+    if what != "checkpoint":
+        return
+
+    def there() -> bool:
+        return bool(it.run(host, f"ls {VOTERS[what]} 2>/dev/null; true").strip())
+
+    if there():
+        return
+    unit = it.cluster.quorum.unit
+    folder, file = f"/run/systemd/system/{unit}.d", "/run/drill.properties"
+    often = (
+        f"install -o {CONTROLLER} -m 600 {SETS}/{CONTROLLER}/current/controller.properties {file}"
+        f" && echo metadata.log.max.snapshot.interval.ms=1000 >> {file} && mkdir -p {folder}"
+        f" && printf '[Service]\\nEnvironment=PROPERTIES={file}\\n' > {folder}/{DROPIN}"
+    )
+    restart = f"systemctl daemon-reload && systemctl restart {unit}"
+    try:
+        it.run(host, f"{often} && {restart}", LONG)
+        wait_until(there, LONG, f"a snapshot on {host}", every=0.5)
+    finally:
+        it.run(host, f"rm -f {folder}/{DROPIN} {file}; {restart}", LONG)
+    it.voters.serve()
 
 
 def _damage(it: Ground, host: str, service: str, what: str, entry: Entry) -> None:
@@ -151,10 +223,8 @@ def _damage(it: Ground, host: str, service: str, what: str, entry: Entry) -> Non
         entry.say("every segment is to be read")
     if what:
         entry.say(_choose(it, host, what))
-    elif service == "kafka":
-        it.run(host, f"rm -rf {DATA}/*; sync -f {KAFKA}", 60)
     else:
-        it.run(host, f"rm -rf {ZOOKEEPER}/*/version-2; sync -f {ZOOKEEPER}", 60)
+        it.run(host, DELETE[it.cluster.quorum.service, service], 60)
 
 
 def _choose(
@@ -170,20 +240,20 @@ def last_resort(it: Ground) -> list[str]:
 
     A run that needed this is not good.
     """
-    done = []
+    done, voter = [], it.cluster.quorum.service
     for host in it.cluster.hosts:
-        found = it.run(host, "systemctl is-active zookeeper kafka; true").split()
-        for service, state in zip(("zookeeper", "kafka"), found, strict=False):
+        found = it.run(host, f"systemctl is-active {voter} kafka; true").split()
+        for service, state in zip((voter, "kafka"), found, strict=False):
             if state == "active":
                 continue
             if service == "kafka" and it.stream.seen.brokers().lacks(but=host):
                 done.append(f"{host}: {service} is {state}, and the others are not whole: left")
                 continue
-            if service == "zookeeper" and not it.voters.leader():
+            if service == voter and not it.voters.leader():
                 done.append(f"{host}: {service} is {state}, and no other leads: left")
                 continue
-            gone = f"{ZOOKEEPER}/*/version-2" if service == "zookeeper" else f"{DATA}/*"
-            it.run(host, f"systemctl stop {service}; rm -rf {gone}; systemctl start {service}", 120)
+            gone = DELETE[voter, service]
+            it.run(host, f"systemctl stop {service}; {gone}; systemctl start {service}", 120)
             done.append(f"{host}: {service} was {state}: its files were taken away by hand")
     brokers = it.stream.seen.brokers()
     for host in brokers.alive:

@@ -215,7 +215,8 @@ def targets_of(it: Ground, planned: Planned) -> list[str]:
     if not planned.aim:
         return targets
     if planned.aim == it.voters.leading:
-        it.lead_on_a_host()
+        it.voters.lead_on_a_host()
+        it.flows()
     host = it.aims().get(planned.aim, "")
     if host not in it.cluster.hosts:
         return targets  # a witness leads: it is a target of other faults

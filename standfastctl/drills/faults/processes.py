@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import time
 
+from standfast.kraft.controllers import Controllers
 from standfastctl.drills import hosts
 from standfastctl.drills.ground import DROPIN, Entry, Ground
 from standfastctl.drills.plan import Planned
-from standfastctl.drills.wait import wait_until
+from standfastctl.drills.wait import LONG, now, wait_until
 
 HANGS = 90.0  # seconds in which a hung process is found out and started again
 LOOP = 18.0  # seconds for which a program does not start
@@ -18,8 +19,8 @@ DIES = 2  # seconds after its start: it has joined, and stored nothing or little
 
 def kill(it: Ground, planned: Planned) -> None:
     """kill -9 a service. Wait until it runs in a new process, and what it serves is whole."""
-    (host,) = planned.targets
-    with it.fault("kill -9", "process", planned.targets, planned.unit) as entry:
+    host = _host(it, planned)
+    with it.fault("kill -9", "process", [host], planned.unit) as entry:
         unit, before = _begin(it, entry, planned)
         entry.at = hosts.signal(it.cluster, host, unit)
         hosts.restarted(it.cluster, host, unit, before)
@@ -28,8 +29,8 @@ def kill(it: Ground, planned: Planned) -> None:
 
 def hang(it: Ground, planned: Planned) -> None:
     """SIGSTOP a service, and wait until its supervision has ended and restarted it."""
-    (host,) = planned.targets
-    with it.fault("SIGSTOP", "process", planned.targets, planned.unit) as entry:
+    host = _host(it, planned)
+    with it.fault("SIGSTOP", "process", [host], planned.unit) as entry:
         unit, before = _begin(it, entry, planned)
         entry.at = hosts.signal(it.cluster, host, unit, "STOP")
         hosts.restarted(it.cluster, host, unit, before, HANGS)
@@ -59,6 +60,18 @@ def loop(it: Ground, planned: Planned) -> None:
         _served(it, planned.unit)
 
 
+def unregistered(it: Ground, planned: Planned) -> None:
+    """Unregister a KRaft broker that runs. It never registers again, so its probe restarts it."""
+    (host,) = planned.targets
+    with it.fault(planned.kind, "process", planned.targets, "kafka") as entry:
+        before = hosts.unit(it.cluster, host, "kafka.service").pid
+        entry.at = now()
+        with Controllers(list(it.cluster.controllers.values())) as controllers:
+            controllers.unregister(it.cluster.hosts[host].broker_id, 10)
+        hosts.restarted(it.cluster, host, "kafka.service", before, HANGS)
+        _served(it, "kafka")
+
+
 def broken(unit: str, folder: str, joins: bool) -> str:
     """The script that breaks a unit's program: `joins` lets it run for a moment each time. Pure."""
     # In a unit file $$ is one $. The shell's $$ is its pid, which the program keeps by exec.
@@ -72,15 +85,22 @@ def broken(unit: str, folder: str, joins: bool) -> str:
     )
 
 
+def _host(it: Ground, planned: Planned) -> str:
+    """Return the target, or the machine that has the role of the aim. A witness will do."""
+    if not planned.aim:
+        return planned.targets[0]
+    return wait_until(lambda: it.aims().get(planned.aim, ""), LONG, f"a {planned.aim}")
+
+
 def _begin(it: Ground, entry: Entry, planned: Planned) -> tuple[str, int]:
     """Wait until the unit runs, and note its roles in `entry`. Returns its name and its pid."""
-    (host,) = planned.targets
+    (host,) = entry.targets
     unit = it.cluster.units(host)[planned.unit]
 
     what = f"{unit} to run on {host}"
     before = wait_until(lambda: hosts.unit(it.cluster, host, unit).pid, 60, what)
     if planned.unit in ("kafka", it.cluster.quorum.service):
-        entry.aimed = it.aimed(planned.targets)
+        entry.aimed = it.aimed([host])
     if planned.together:
         entry.say(f"with {planned.together} at the same time")
     return unit, before
@@ -90,6 +110,8 @@ def _served(it: Ground, unit: str) -> None:
     """Wait until what a service is there for is whole again."""
     if unit == "kafka":
         it.in_sync()
+    elif unit == it.cluster.quorum.service:
+        it.voters.serve()
     it.flows()
     if unit in it.stream.collectors:
         it.stream.caught_up()

@@ -17,6 +17,7 @@ from standfastctl.cluster.files.layout import BIN, SETS
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.settings.values import producer_settings
 from standfastctl.drills.result import Result
+from standfastctl.drills.voters import voters_of
 from standfastctl.paths import HOME
 
 LOG_SECONDS = 180.0
@@ -31,12 +32,14 @@ def versions(cluster: Cluster) -> dict[str, str]:
     host = next(iter(cluster.hosts))
     found = {
         "kafka": cluster.kafka.archive.name,
-        "zookeeper": cluster.zookeeper.archive.name,
+        "metadata": cluster.metadata,
         "confluent-kafka": version("confluent-kafka"),
         "librdkafka": libversion()[0],
         "python": platform.python_version(),
         "kernel": platform.release(),
     }
+    if cluster.quorum.service == "zookeeper":  # KRaft's controllers run from Kafka's archive
+        found["zookeeper"] = cluster.zookeeper.archive.name
     script = f"PATH={BIN}:$PATH; java -version 2>&1 | head -n 1"
     script += "; . /etc/os-release; echo $PRETTY_NAME; nproc"
     try:
@@ -62,15 +65,17 @@ def commit() -> str:
 def settings(cluster: Cluster) -> dict[str, Any]:
     """What the figures depend on, as it stands in the hosts' files."""
     host = next(iter(cluster.hosts))
+    keeper, session = voters_of(cluster).session
     names = {
         "log.flush.interval.messages": "flush_messages",
         "min.insync.replicas": "min_isr",
-        "zookeeper.session.timeout.ms": "session_ms",
+        session: "session_ms",
         "replica.lag.time.max.ms": "lag_ms",
     }
     found: dict[str, Any] = {}
     try:
-        text = connect.run(cluster, host, f"cat {SETS}/kafka/current/server.properties")
+        files = f"{SETS}/{keeper}/current/*.properties {SETS}/kafka/current/server.properties"
+        text = connect.run(cluster, host, f"sh -c 'cat {files}'")
     except OSError as error:
         return {"error": str(error)}
     for name, value in properties(text).items():

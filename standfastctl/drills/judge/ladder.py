@@ -92,6 +92,8 @@ def rungs(collectors: Sequence[str]) -> list[Rung]:
         Rung("all three, after sshd answers",
              lambda e: _death("all machines")(e) and e.since_sshd is not None,
              _sshd, 30, 30),
+        Rung("two of three, after sshd answers",
+             lambda e: e.rung == "all but one" and e.since_sshd is not None, _sshd),
         Rung("a return", lambda e: e.kind == "return", _pause),
     ]  # fmt: skip
 

@@ -2,9 +2,10 @@
 
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.voters.base import Voters
+from standfastctl.drills.voters.kraft import KRaft
 from standfastctl.drills.voters.zookeeper import ZooKeeper
 
-MODES: dict[str, type[Voters]] = {"zookeeper": ZooKeeper}
+MODES: dict[str, type[Voters]] = {"zookeeper": ZooKeeper, "kraft": KRaft}
 
 
 def voters_of(cluster: Cluster) -> Voters:

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from standfast.servers import questions
 from standfastctl.cluster.model import Cluster
+from standfastctl.drills import hosts
+from standfastctl.drills.wait import LONG, NotYet, wait_until
 
 if TYPE_CHECKING:
     from confluent_kafka.admin import AdminClient
@@ -79,7 +81,26 @@ class Voters(ABC):
         epochs = {name: of.epoch for name, of in self.votes().items() if of.role == "leader"}
         return max(epochs, key=epochs.__getitem__, default="")
 
-    def idle(self) -> list[str]:
-        """Return the machines whose voter does not answer, or serves nobody."""
-        votes = self.votes()
-        return [name for name in self.cluster.voters if not votes.get(name, Vote()).role]
+    def serve(self, seconds: float = LONG) -> str:
+        """Wait until one voter leads and all others follow; return its machine. Raises Overdue."""
+
+        def look() -> str:
+            roles = {name: vote.role for name, vote in self.votes().items()}
+            if idle := [name for name in self.cluster.voters if not roles.get(name)]:
+                raise NotYet(f"not those of {', '.join(idle)}")
+            leaders = [name for name, role in roles.items() if role != "follower"]
+            return leaders[0] if len(leaders) == 1 else ""
+
+        return wait_until(look, seconds, "every voter to serve", every=0.5)
+
+    def lead_on_a_host(self) -> None:
+        """If a witness leads, stop the witnesses' voters until a host does. Raises Overdue."""
+        cluster, unit = self.cluster, self.cluster.quorum.unit
+        if self.serve() in cluster.hosts:
+            return
+        try:
+            hosts.everywhere(cluster, cluster.witnesses, f"systemctl stop {unit}", 90)
+            wait_until(lambda: self.leader() in cluster.hosts, LONG, "a host to lead", every=0.3)
+        finally:
+            hosts.everywhere(cluster, cluster.witnesses, f"systemctl start {unit}", 90)
+        self.serve()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
-from standfastctl.drills.faults import KINDS, counted, matrix
+from standfastctl.drills.faults import KINDS, counted, matrix, places
 from standfastctl.drills.plan import Names
 from standfastctl.drills.schedule import flat, lasts, schedule
 
@@ -17,6 +19,7 @@ NAMES = Names(
     ("collector", "archive"),
     ("large-trades",),
 )
+KRAFT = replace(NAMES, voter="kafka-controller")
 SEEDS = range(12)
 
 
@@ -32,7 +35,7 @@ def test_two_hundred_faults_are_of_forty_kinds_and_fit_an_hour(seed: int) -> Non
     assert sum(map(counted, plan)) >= 200
     kinds = {planned.kind for planned in plan}
     assert len(kinds) >= 40
-    assert kinds >= {kind for kind in KINDS if KINDS[kind].share >= 1}
+    assert kinds >= {kind for kind in KINDS if KINDS[kind].share >= 1 and places(kind, NAMES)}
     assert lasts(batches) < 55 * 60  # the judgement takes some minutes more
 
 
@@ -73,6 +76,29 @@ def test_without_witnesses_or_a_database_nothing_is_planned_for_them() -> None:
 
 
 def test_every_combination_of_the_matrix_names_its_targets() -> None:
-    combinations = matrix(NAMES)
+    combinations = matrix(NAMES) + matrix(KRAFT)
     assert {planned.kind for planned in combinations} == set(KINDS)
     assert all(planned.targets for planned in combinations)
+
+
+def test_a_seed_means_on_zookeeper_what_it_meant_in_earlier_reports() -> None:
+    plans = [[list(map(str, batch)) for batch in schedule(seed, NAMES, 200)] for seed in range(3)]
+    assert hashlib.sha256(repr(plans).encode()).hexdigest().startswith("203595f97c365c05")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_two_hundred_faults_on_kraft_have_forty_kinds_and_ten_of_each_hard_power_cut(seed) -> None:
+    plan = flat(schedule(seed, KRAFT, 200))
+    assert 200 <= sum(map(counted, plan)) < 240
+    assert len({planned.kind for planned in plan}) >= 40
+    for what in ("one replica emptied", "one host staying dead"):
+        aims = [planned.aim for planned in plan if planned.kind == f"power cut on all with {what}"]
+        assert len(aims) >= 10
+        assert min(aims.count(""), aims.count("last in sync")) >= 4
+
+
+def test_each_mode_has_only_its_own_voters_faults() -> None:
+    assert "zookeeper" not in " ".join(map(str, matrix(KRAFT))).lower()
+    assert not [planned for planned in matrix(NAMES) if "controller" in planned.kind + planned.unit]
+    with pytest.raises(ValueError, match="no such kind of fault: kill -9 of zookeeper"):
+        schedule(1, KRAFT, 20, only=["kill -9 of zookeeper"])
