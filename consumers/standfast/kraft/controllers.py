@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import time
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING, Self
 
 from standfast import deadlines
@@ -21,21 +22,30 @@ from standfast.kraft.leader import Connections, Declined, QuorumState, only_part
 from standfast.protocol import requests
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
     from standfast.protocol.flexible import Structure, Values
     from standfast.protocol.requests import Request
 
-__all__ = ["Controllers", "Declined", "QuorumState", "describe"]
+__all__ = ["Controllers", "Declined", "QuorumState", "configured", "describe"]
 
 LONGEST_VALUE = 32767  # bytes of a setting or a note
-ELECTION_NOT_NEEDED, NOT_REGISTERED = 84, 102
+STALE_EPOCH, ELECTION_NOT_NEEDED, NOT_REGISTERED = 77, 84, 102
 
 
 def describe(address: str, timeout: float) -> QuorumState:
     """What one controller knows, whether it leads or not, over a new connection."""
     with closing(Connections()) as connections:
         return connections.describe(address, _deadline(timeout))
+
+
+def configured(address: str, key: str, timeout: float) -> str:
+    """A setting of the controller at "ID@HOST:PORT", which declines if it has another id."""
+    asked = requests.describe_configs(address.partition("@")[0], key), schemas.DESCRIBE_CONFIGS
+    with closing(Connections()) as connections:
+        (resource,) = connections.ask(address, _deadline(timeout), asked)[0]["resources"]
+    _complain(resource, f"to tell {key}")
+    return "".join(of["value"] or "" for of in resource["settings"])
 
 
 class Controllers:
@@ -84,11 +94,12 @@ class Controllers:
         found = _fetched(response)
         foreign = image.cluster_id != cluster["cluster_id"] or image.epoch > self.state.epoch
         if image.offset and (foreign or "diverging" in found):
-            image = type(image)()
+            image = type(image)(default_min_isr=image.default_min_isr)
             found = _fetched(*self._connections.ask(address, deadline, self._fetch(0, 0)))
         if "snapshot" in found:
             at = found["snapshot"]["offset"], found["snapshot"]["epoch"]
-            image = image.of_snapshot(self._snapshot(address, deadline, *at), *at)
+            content = self._snapshot(address, deadline, *at)
+            image = image.of_snapshot(content, *at, image.default_min_isr)
             found = _fetched(*self._connections.ask(address, deadline, self._fetch(*at)))
         image.cluster_id, self._image = cluster["cluster_id"], image
         image.follow(self._log(address, deadline, found))
@@ -98,10 +109,19 @@ class Controllers:
         """Remove a broker's registration, and the broker from each ISR that has another member.
         Returns False if it had none. A live broker does not register again until it restarts.
         """
-        asked = requests.unregister_broker(broker), schemas.UNREGISTER_BROKER
-        response = self._change(asked, timeout)
+        request = requests.unregister_broker(broker)
+        response = self._change(lambda _: request, schemas.UNREGISTER_BROKER, timeout)
         _complain(response, f"to unregister broker {broker}", NOT_REGISTERED)
         return not response["error"]
+
+    def heartbeat(self, broker: int, epoch: int, fence: bool, timeout: float) -> bool:
+        """Send a heartbeat for the registration `epoch`, and return whether it is fenced then. It
+        never unfences. Raises Declined (STALE_EPOCH) if that registration is gone.
+        """
+        request = requests.broker_heartbeat(broker, epoch, fence)
+        response = self._change(lambda _: request, schemas.BROKER_HEARTBEAT, timeout)
+        _complain(response, f"a heartbeat for broker {broker}")
+        return bool(response["fenced"])
 
     def alter_configs(
         self, changes: Mapping[tuple[int, str], Mapping[str, str | None]], timeout: float
@@ -115,31 +135,39 @@ class Controllers:
             for key, value in settings.items():
                 if value and len(value.encode()) > LONGEST_VALUE:
                     raise OSError(f"the value of {key} is longer than {LONGEST_VALUE} bytes")
-        response = self._change((requests.alter_configs(changes), schemas.ALTER_CONFIGS), timeout)
+        request = requests.alter_configs(changes)
+        response = self._change(lambda _: request, schemas.ALTER_CONFIGS, timeout)
         for resource in response["resources"]:
             _complain(resource, f"the settings of {resource['name'] or 'the cluster'}")
 
     def reorder(self, wanted: Mapping[tuple[str, int], Sequence[int]], timeout: float) -> None:
         """Assign replicas by topic and partition. The same ones in another order move no data."""
-        request = requests.alter_partition_reassignments(wanted, timeout)
-        response = self._change((request, schemas.ALTER_PARTITION_REASSIGNMENTS), timeout)
+        request = partial(requests.alter_partition_reassignments, wanted)
+        response = self._change(request, schemas.ALTER_PARTITION_REASSIGNMENTS, timeout)
         _complain_of_partitions(response, "to reorder the replicas")
 
     def elect(self, partitions: Collection[tuple[str, int]], unclean: bool, timeout: float) -> None:
         """Elect the first replica where it is in sync. With `unclean`, give each partition that has
         no leader its first replica on an unfenced broker, in sync or not.
         """
-        asked = requests.elect_leaders(partitions, unclean, timeout), schemas.ELECT_LEADERS
-        _complain_of_partitions(self._change(asked, timeout), "an election", ELECTION_NOT_NEEDED)
+        request = partial(requests.elect_leaders, partitions, unclean)
+        response = self._change(request, schemas.ELECT_LEADERS, timeout)
+        _complain_of_partitions(response, "an election", ELECTION_NOT_NEEDED)
 
     def _active(self, deadline: float) -> str:
         address, self.state = leader.find(self._connections, self._addresses, deadline)
         return address
 
-    def _change(self, asked: tuple[Request, Structure], timeout: float) -> Values:
-        """Sent once: only the caller knows whether a change is still right a moment later."""
+    def _change(
+        self, request: Callable[[float], Request], layout: Structure, timeout: float
+    ) -> Values:
+        """`request` is given the seconds that are left. It is sent once: only the caller knows
+        whether a change is still right a moment later.
+        """
         deadline = _deadline(timeout)
-        return self._connections.ask(self._active(deadline), deadline, asked)[0]
+        address = self._active(deadline)
+        asked = request(max(0.0, deadline - time.monotonic())), layout
+        return self._connections.ask(address, deadline, asked)[0]
 
     def _fetch(self, offset: int, epoch: int) -> tuple[Request, Structure]:
         return requests.fetch(self.state.epoch, offset, epoch), schemas.FETCH

@@ -6,6 +6,7 @@ import json
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple, Self
 
+from standfast.kraft.partition import NO_LEADER, Partition, with_eligible
 from standfast.kraft.records import committed, id_text
 
 if TYPE_CHECKING:
@@ -14,11 +15,12 @@ if TYPE_CHECKING:
     from standfast.kraft.records import Record
     from standfast.protocol.flexible import Values
 
+__all__ = ["BROKER", "CLUSTER", "NO_LEADER", "TOPIC", "Broker", "Image", "Partition", "Topic"]
+
 TOPIC, BROKER = 2, 4  # Kafka's types of config resources
 CLUSTER = (BROKER, "")  # the resource of the defaults for all brokers, which holds the notes
 NOTE = "standfast."  # what the key of a note begins with
 MIN_ISR = "min.insync.replicas"
-NO_LEADER = -1
 _SAME_LEADER = -2
 _LISTS = ("replicas", "isr", "adding", "removing")
 _FORMAT = 1  # of a checkpoint
@@ -33,41 +35,12 @@ class Broker(NamedTuple):
     in_controlled_shutdown: bool = False
 
 
-class Partition(NamedTuple):
-    """`leader` is NO_LEADER if there is none. For `eligible` see `with_eligible`."""
-
-    replicas: tuple[int, ...]
-    isr: tuple[int, ...]
-    leader: int
-    leader_epoch: int = 0
-    adding: tuple[int, ...] = ()
-    removing: tuple[int, ...] = ()
-    eligible: tuple[int, ...] = ()
-    eligible_since: int = 0
-    partition_epoch: int = 0
-
-
 class Topic(NamedTuple):
     """`id` is as Kafka prints it. `config` has only the topic's own settings."""
 
     id: str
     config: dict[str, str]
     partitions: dict[int, Partition]
-
-
-def with_eligible(before: Partition | None, now: Partition, min_isr: int, offset: int) -> Partition:
-    """Return `now` with the replicas that hold every acknowledged record, after the record at
-    `offset` changed the partition or its `min_isr`.
-
-    The high watermark stands still below min ISR, so a replica that leaves such an ISR misses
-    nothing. The set starts again from the ISR whenever records can be acknowledged, and after an
-    unclean election.
-    """
-    led = now.leader != NO_LEADER
-    acknowledges = led and len(now.isr) >= min(min_isr, len(now.replicas))
-    if before is None or acknowledges or (led and now.leader not in before.isr):
-        return now._replace(eligible=tuple(sorted(now.isr)), eligible_since=offset)
-    return now._replace(eligible=tuple(sorted({*before.eligible, *now.isr} & {*now.replicas})))
 
 
 @dataclass
@@ -82,6 +55,7 @@ class Image:
     topics: dict[str, Topic] = field(default_factory=dict)
     # Dynamic settings by broker id as text; "" has the defaults for all.
     broker_configs: dict[str, dict[str, str]] = field(default_factory=dict)
+    default_min_isr: int = 1  # that of the brokers' files, which the log does not have
     _names: dict[str, str] = field(default_factory=dict, repr=False, compare=False)  # by topic id
 
     @property
@@ -90,20 +64,20 @@ class Image:
         return {k: v for k, v in self.broker_configs.get("", {}).items() if k.startswith(NOTE)}
 
     def min_isr(self, topic: str) -> int:
-        """The lowest min ISR that a leader may apply. The log does not have the brokers' files, so
-        it is 1 unless the topic or the cluster's defaults set it.
-        """
+        """The lowest min ISR that a leader of this topic may apply."""
         if MIN_ISR in (own := self.topics[topic].config):
             return int(own[MIN_ISR])
         found = {
             name: int(of[MIN_ISR]) for name, of in self.broker_configs.items() if MIN_ISR in of
         }
-        return min(found.values()) if "" in found else 1
+        return min({"": self.default_min_isr, **found}.values())
 
     @classmethod
-    def of_snapshot(cls, records: Iterable[Record], offset: int, epoch: int) -> Self:
+    def of_snapshot(
+        cls, records: Iterable[Record], offset: int, epoch: int, default_min_isr: int = 1
+    ) -> Self:
         """The image of the snapshot that ends before `offset`, in `epoch`."""
-        image = cls(offset=offset, epoch=epoch)
+        image = cls(offset=offset, epoch=epoch, default_min_isr=default_min_isr)
         for record in records:
             image.apply(record._replace(offset=offset - 1, epoch=epoch))
         return image

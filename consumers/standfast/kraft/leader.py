@@ -5,6 +5,8 @@ Addresses are "ID@HOST:PORT" or "HOST:PORT". A `deadline` is a time.monotonic().
 
 from __future__ import annotations
 
+import socket
+import struct
 import threading
 import time
 from contextlib import suppress
@@ -20,7 +22,6 @@ from standfast.protocol.exchange import exchange
 from standfast.protocol.flexible import Reader, Structure, Values
 
 if TYPE_CHECKING:
-    import socket
     from collections.abc import Mapping, Sequence
 
     from standfast.protocol.requests import Request
@@ -46,8 +47,8 @@ class Declined(OSError):
 
 
 class QuorumState(NamedTuple):
-    """What one controller knows. One that does not lead knows only `leader` and `epoch`, and names
-    a dead leader until its fetch timeout has passed.
+    """What one controller knows. One that does not lead knows only `leader` and `epoch`, and may
+    name a dead leader for as long as there is no other.
     """
 
     leader: int | None
@@ -78,6 +79,8 @@ class Connections:
         try:
             answers = exchange(sock, deadline, *(request for request, _ in asked))
         except OSError:
+            with suppress(OSError):  # else the kernel still delivers it when the network is back
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             sock.close()
             raise
         with self._lock:

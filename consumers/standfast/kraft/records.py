@@ -23,6 +23,7 @@ _LENGTH_AT, _MAGIC, _FRAME = 12, 2, 1
 _COMPRESSED, _CONTROL = 0x07, 0x20  # in the attributes
 _TYPES = {schema.name: number for number, schema in RECORDS.items()}
 _CONTROLS = {3: "SnapshotHeader", 4: "SnapshotFooter"}
+_KRAFT_VERSION = 5  # a control type too
 _A_BATCH = 500  # records in a batch of a snapshot, which Kafka wants below 8 MB
 
 NOTHING = "Nothing"  # a record that only takes up an offset: a control record, or one of UNUSED
@@ -62,10 +63,11 @@ def read(content: bytes) -> Iterator[Record]:
             record = Reader(batch.take(batch.signed()), 1)  # behind its attributes
             record.signed()  # its timestamp
             offset, key = base + record.signed(), record.take(max(0, record.signed()))
+            value = record.take(record.signed())
             if attributes & _CONTROL:
-                yield Record(_CONTROLS.get(int.from_bytes(key[2:4]), NOTHING), {}, 0, offset, epoch)
+                yield Record(*_control(int.from_bytes(key[2:4]), value), 0, offset, epoch)
             else:
-                yield Record(*decode(record.take(record.signed())), offset, epoch)
+                yield Record(*decode(value), offset, epoch)
 
 
 def read_snapshot(content: bytes) -> list[Record]:
@@ -108,6 +110,12 @@ def decode(value: bytes) -> tuple[str, Values, int]:
             f"reads up to {newest}: upgrade Standfast"
         )
     return name, reader.value(fields, version), version
+
+
+def _control(number: int, value: bytes) -> tuple[str, Values]:
+    if number == _KRAFT_VERSION:  # the one feature that has no FeatureLevelRecord
+        return "FeatureLevel", {"name": "kraft.version", "level": int.from_bytes(value[2:4])}
+    return _CONTROLS.get(number, NOTHING), {}
 
 
 def encode(record: Record) -> bytes:

@@ -119,6 +119,17 @@ DESCRIBE_CLUSTER: Structure = {
     "throttle": INT32, **_ERROR, "endpoint_type": INT8, "cluster_id": TEXT, "controller": INT32,
     "nodes": Array({"id": INT32, "host": TEXT, "port": INT32, "rack": TEXT}), "operations": INT32,
 }  # fmt: skip
+DESCRIBE_CONFIGS: Structure = {
+    "throttle": INT32,
+    "resources": Array({**_ERROR, "kind": INT8, "name": TEXT, "settings": Array({
+        "name": TEXT, "value": TEXT, "read_only": BOOL, "source": INT8, "sensitive": BOOL,
+        "synonyms": Array({"name": TEXT, "value": TEXT, "source": INT8}), "type": INT8,
+        "documentation": TEXT,
+    })}),
+}  # fmt: skip
+BROKER_HEARTBEAT: Structure = {
+    "throttle": INT32, "error": INT16, "caught_up": BOOL, "fenced": BOOL, "shut_down": BOOL,
+}  # fmt: skip
 UNREGISTER_BROKER: Structure = {"throttle": INT32, **_ERROR}
 ALTER_CONFIGS: Structure = {
     "throttle": INT32, "resources": Array({**_ERROR, "kind": INT8, "name": TEXT}),

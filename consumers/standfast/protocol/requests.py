@@ -36,6 +36,7 @@ class Api(IntEnum):
     DESCRIBE_GROUPS = 15
     API_VERSIONS = 18
     DESCRIBE_ACLS = 29
+    DESCRIBE_CONFIGS = 32
     DESCRIBE_LOG_DIRS = 35
     ELECT_LEADERS = 43
     INCREMENTAL_ALTER_CONFIGS = 44
@@ -47,6 +48,7 @@ class Api(IntEnum):
     DESCRIBE_QUORUM = 55
     FETCH_SNAPSHOT = 59
     DESCRIBE_CLUSTER = 60
+    BROKER_HEARTBEAT = 63
     UNREGISTER_BROKER = 64
 
 
@@ -173,6 +175,20 @@ def fetch_snapshot(leader_epoch: int, offset: int, epoch: int, position: int) ->
     asked = pack(">iqi", leader_epoch, offset, epoch) + TAGS + pack(">q", position)
     head = pack(">ii", NO_REPLICA, FETCH_BYTES)
     return Request(Api.FETCH_SNAPSHOT, 0, TAGS + head + _metadata_log(asked) + TAGS)
+
+
+def describe_configs(node: str, key: str) -> Request:
+    """One setting of the node that is asked, without synonyms and documentation."""
+    resource = BROKER + _compact_text(node) + _compact_array([_compact_text(key)]) + TAGS
+    return Request(
+        Api.DESCRIBE_CONFIGS, 4, TAGS + _compact_array([resource]) + FALSE + FALSE + TAGS
+    )
+
+
+def broker_heartbeat(broker: int, epoch: int, fence: bool) -> Request:
+    """Claims to have read no metadata, so it never unfences. Asks for no shutdown."""
+    fields = pack(">iqq?", broker, epoch, -1, fence) + FALSE
+    return Request(Api.BROKER_HEARTBEAT, 0, TAGS + fields + TAGS)
 
 
 def unregister_broker(broker: int) -> Request:
