@@ -70,7 +70,7 @@ if walled:
     identity.configure()
 
 on_kraft = connect.cluster().metadata == "kraft"
-if "voter" in host.groups and part() is not Part.FILES:
+if "voter" in host.groups and part() in (Part.SERVICES, Part.ALL):
     (kraft if on_kraft else zookeeper).configure()
     voters.start()
 

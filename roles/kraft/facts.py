@@ -24,7 +24,7 @@ class DisksOf(FactBase[Disks]):
             # Formatting writes a snapshot at offset 0, and a start an empty segment.
             f"find {METADATA}/__cluster_metadata-0/ -size +0 \\( -name '*.log' -o "
             f"-name '*.checkpoint' ! -name '{0:020}-*' \\) -printf 'log=\\n' -quit 2>/dev/null; "
-            f"find {DATA}/ -mindepth 1 -maxdepth 1 ! -name lost+found "
+            f"find {DATA}/ -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.*' "
             "-printf 'kafka=\\n' -quit 2>/dev/null; true"
         )
 

@@ -23,6 +23,7 @@ class Part(StrEnum):
     """
 
     FILES = "files"  # packages, archives, sets and identities; nothing is started
+    BROKERS = "brokers"  # as SERVICES, but no voter is formatted or started
     SERVICES = "services"  # and the services; the topics are left as they are
     ALL = "all"
 

@@ -104,7 +104,7 @@ def knocks(cluster: Cluster, seen: Mapping[str, Seen]) -> dict[str, list[Knock]]
         ]
         if by in cluster.machines:
             return everything
-        clients = (cluster.ports.kafka, cluster.ports.zookeeper)
+        clients = (cluster.ports.kafka, cluster.quorum.port)
         return [(name, port) for name, port in everything if port in clients]
 
     def answers(by: str) -> list[str]:

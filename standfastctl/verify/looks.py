@@ -67,7 +67,7 @@ class Looks:
         return snapshot.snapshot(self._servers.result()).brokers[name]
 
     def registry(self) -> Registry:
-        """What ZooKeeper holds of Kafka."""
+        """What the voters hold of Kafka."""
         return self._registry.result()
 
     def topics(self) -> TopicsSeen:

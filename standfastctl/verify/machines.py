@@ -111,14 +111,10 @@ def clock(cluster: Cluster, machine: Machine) -> ClockSeen:
 
 def owners(cluster: Cluster, machine: Machine) -> dict[str, str]:
     """The data directories of a host or a witness, each with whom it belongs to."""
-    zookeeper = dict.fromkeys(PLACES["zookeeper"], "zookeeper")
-    if machine.name not in cluster.voters:
-        zookeeper = {}
-    if not isinstance(machine, Host):
-        return zookeeper
-    kafka = dict.fromkeys(PLACES["kafka"], "kafka")
-    consumers = {f"{STATE}/{name}": "standfast" for name in cluster.consumers}
-    return {**zookeeper, **kafka, **consumers}
+    found = {path: of for of in cluster.units(machine.name) for path in PLACES.get(of, ())}
+    if isinstance(machine, Host):
+        found |= {f"{STATE}/{name}": "standfast" for name in cluster.consumers}
+    return found
 
 
 def archives(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[str]:
@@ -127,10 +123,10 @@ def archives(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[s
     if cluster.native_crypto(machine.name):
         paths.append(artifacts.crypto.path)
     if machine.name in cluster.voters:
-        paths.append(artifacts.zookeeper.path)
+        paths.append(artifacts.of(cluster.quorum.service).path)
     if isinstance(machine, Host):
         paths += [artifacts.kafka.path, *(a.path for a in artifacts.scripts.values())]
-    return sorted(paths)
+    return sorted(set(paths))
 
 
 def collectors(cluster: Cluster) -> dict[str, Collector]:

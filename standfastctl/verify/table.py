@@ -25,7 +25,7 @@ TITLES = {
     "services": "Services",
     "files": "Files",
     "security": "Who is let in",
-    "ensemble": "ZooKeeper",
+    "ensemble": "Voters",
     "brokers": "Kafka's brokers",
     "topics": "Topics",
     "machine": "Machines",

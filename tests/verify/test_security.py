@@ -14,7 +14,7 @@ from standfastctl.cluster.model import EXTERNAL
 from standfastctl.cluster.renewal.certificates import due
 from standfastctl.cluster.security.identities import SERVERS, of_machine, operator
 from standfastctl.connect import authority
-from standfastctl.verify import enforced, listeners, sink_link
+from standfastctl.verify import controllers, enforced, listeners, sink_link
 from standfastctl.verify.looks import Looks
 from standfastctl.verify.outcome import hold, unasked
 from standfastctl.verify.strangers import SRVR, VERSIONS, gives_metrics, heard, kept_out, let_in
@@ -93,9 +93,10 @@ def doors() -> dict[tuple[str, str, str], bool]:
     broker = dict.fromkeys(
         (ports.kafka, cluster.kafka_ports[0], external), lambda at, by: let_in(at, VERSIONS, by)
     )
+    question = VERSIONS if cluster.metadata == "kraft" else SRVR
     voter = {
-        ports.zookeeper: lambda at, by: let_in(at, SRVR, by),
-        **dict.fromkeys((ports.zookeeper_election, ports.zookeeper_peer), heard),
+        cluster.quorum.port: lambda at, by: let_in(at, question, by),
+        **dict.fromkeys(cluster.voter_ports[1:], heard),
     }
     metrics = {ports.metrics: lambda at, by: gives_metrics(at, tls=by is not None)}
     kinds = ((cluster.hosts, broker), (cluster.voters, voter), (cluster.nodes, metrics))
@@ -126,6 +127,14 @@ def test_nobody_is_let_in_without_a_certificate(
             if is_open and name == closed
         ]
     )
+
+
+def test_a_controller_answers_no_application(controller: str) -> None:
+    """controller shut to applications"""
+    try:
+        hold(controllers.open_to_applications(connect.cluster(), controller))
+    except OSError as error:
+        unasked(controller, error)
 
 
 def test_an_application_is_let_in_with_its_password(application: str, broker: str) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from standfastctl import connect
-from standfastctl.cluster.files.layout import KAFKA, ZOOKEEPER
 from standfastctl.cluster.health import services as health
+from standfastctl.cluster.observed.look_at import PLACES
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.verify import machines
 from standfastctl.verify.looks import Looks
@@ -48,7 +48,7 @@ def test_no_service_can_do_more_than_it_needs(looks: Looks, managed: str) -> Non
 def test_each_server_has_its_class_data_archive(node: str) -> None:
     """class-data archive for a fast start"""
     cluster, found = connect.cluster(), []
-    for server, home in ("zookeeper", ZOOKEEPER), ("kafka", KAFKA):
+    for server, (home, *_) in PLACES.items():
         if server not in cluster.units(node):
             continue
         size = f"wc -c < {home}/classes.jsa || echo 0"

@@ -18,7 +18,7 @@ WHY = (
 )
 INSTEAD = "bring the other hosts back first, or replace them: standfastctl status says how"
 NARROWED = (
-    "ZooKeeper's ensemble is narrowed, and a voter that starts with the inventory's could make a "
+    "{}'s ensemble is narrowed, and a voter that starts with the inventory's could make a "
     "second one"
 )
 REJOIN = (
@@ -35,7 +35,8 @@ def refusals(cluster: Cluster, seen: Snapshot) -> list[Refusal]:
         found.append(Refusal((), LAST_STAND, now, "over", WHY, INSTEAD))
     if of := narrowed(seen.machines.values()):
         now = f"{listed(inside(cluster, of))} since {_clock(of.since)}"
-        found.append(Refusal((), ENSEMBLE, now, "whole", NARROWED, REJOIN))
+        why = NARROWED.format(cluster.quorum.title)
+        found.append(Refusal((), ENSEMBLE, now, "whole", why, REJOIN))
     return found
 
 

@@ -9,10 +9,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from standfastctl.cluster.files.entrances import LOOPBACK
-from standfastctl.cluster.files.layout import DATA, KAFKA, SETS
+from standfastctl.cluster.files.layout import DATA, KAFKA, METADATA, SETS
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.inventory.check_unsupported import ADOPTING
-from standfastctl.cluster.model import EXTERNAL, RELAY, RELAY_UNIT, UNITS, Cluster
+from standfastctl.cluster.model import CONTROLLER, EXTERNAL, RELAY, RELAY_UNIT, UNITS, Cluster
 from standfastctl.cluster.observed.look_at import LOST, PLACES
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.refused import Refusal
@@ -24,7 +24,7 @@ def refusals(
     cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Mapping[str, MachineSeen]
 ) -> list[Refusal]:
     """Return the refusals of a first deploy onto these machines."""
-    found = _other_clusters(seen)
+    found = _other_clusters(cluster, seen)
     for name, machine in seen.items():
         new = [s for s in sets[name] if machine.set_of(s.service).current is None]
         found += [
@@ -39,14 +39,14 @@ def _of_machine(
 ) -> Iterator[tuple[str, str, str, str, str]]:
     """Yield (what, old, new, why, instead) for each obstacle to a machine's `new` services."""
     inner = tuple(port for name, port in cluster.listeners.items() if name != EXTERNAL)
-    ports = {"zookeeper": (cluster.ports.zookeeper,), "kafka": inner}
+    ports = {cluster.quorum.service: (cluster.quorum.port,), "kafka": inner}
     ports["metrics"] = (cluster.ports.metrics,)
     for server, port in cluster.agents(name).items():
         own = machine.processes.get(UNITS[server])
         for x in machine.listeners:
             if x.port == port and x.address in (LOOPBACK, "*") and not (own and own.pid == x.pid):
                 why = "another program listens there, and a JVM whose agent cannot does not start"
-                instead = f"name another port as ports.{server}_agent"
+                instead = f"name another port as ports.{server.removeprefix('kafka-')}_agent"
                 yield f"{x.address}:{port}", x.program, f"{server}'s agent", why, instead
     if cluster.external_bootstrap and name in cluster.hosts:  # at every deploy: it may be new
         own, port = machine.processes.get(UNITS["kafka"]), cluster.ports.kafka_external
@@ -89,16 +89,23 @@ def _of_machine(
             yield DATA, "a disk's top", "a directory on it", why, f"mount the disk at {KAFKA}"
 
 
-def _other_clusters(seen: Mapping[str, MachineSeen]) -> list[Refusal]:
-    """Refuse the hosts whose data belong to another cluster than the others' data."""
-    ids = {n: i for n, m in seen.items() if (i := m.meta_properties.get("cluster.id"))}
+def _other_clusters(cluster: Cluster, seen: Mapping[str, MachineSeen]) -> list[Refusal]:
+    """Refuse the disks whose data belong to another cluster than the others' data."""
+    ids = {(n, "kafka"): i for n, m in seen.items() if (i := m.meta_properties.get("cluster.id"))}
+    for name, machine in seen.items():
+        if machine.voter_cluster_id and CONTROLLER in cluster.units(name):
+            ids[name, CONTROLLER] = machine.voter_cluster_id
     # A cluster id counts more on a host that has served than on one that merely has the disk.
-    served = [ids[name] for name in ids if seen[name].set_of("kafka").good]
+    served = [i for (name, service), i in ids.items() if seen[name].set_of(service).good]
     common = Counter([*served, *served, *served, *ids.values()]).most_common(1)
-    why = "its data are another cluster's, and no broker of this one starts on them"
-    instead = f"move {DATA} away there: it gets its copies from the others; {ADOPTING}"
+    disks = {"kafka": ("broker", DATA), CONTROLLER: ("controller", METADATA)}
     return [
-        Refusal((name,), f"{name}: cluster.id", identity, common[0][0], why, instead)
-        for name, identity in ids.items()
+        Refusal(
+            (name,), f"{name}: cluster.id", identity, common[0][0],
+            f"its data are another cluster's, and no {server} of this one starts on them",
+            f"move {place} away there: it gets its copies from the others; {ADOPTING}",
+        )
+        for (name, service), identity in ids.items()
+        for server, place in [disks[service]]
         if identity != common[0][0]
-    ]
+    ]  # fmt: skip

@@ -130,7 +130,7 @@ def plan(
             *_waiting(cluster, seen, rolled),
         ),
         # With refused addresses or ids the servers cannot answer, so their silence is no news.
-        unasked=_machines(seen) if refused else _machines(seen) | _servers(seen),
+        unasked=_machines(seen) if refused else _machines(seen) | _servers(cluster, seen),
     )
 
 
@@ -257,12 +257,12 @@ def _machines(seen: Snapshot) -> dict[str, str]:
     return {name: why for name, why in seen.unasked.items() if why != BARE}
 
 
-def _servers(seen: Snapshot) -> dict[str, str]:
+def _servers(cluster: Cluster, seen: Snapshot) -> dict[str, str]:
     """Return the failed queries to servers that were ever healthy, each with its reason."""
     found = {}
     if (why := seen.topics.complaint or seen.topics.unset) and seen.served("kafka"):
         found["topics"] = why
-    if seen.registry.complaint and seen.served("zookeeper"):
+    if seen.registry.complaint and seen.served(cluster.quorum.service):
         found["registered brokers"] = seen.registry.complaint
     for host, there in seen.overrides.items():
         machine = seen.machines.get(host)

@@ -11,21 +11,24 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.difference import SERVER, properties
 from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.health.servers import broker_id
 from standfastctl.cluster.model import EXTERNAL, Cluster, Host, Node, Witness
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.fold import Told, folded
+from standfastctl.cluster.plan.metadata import deployed_with
 from standfastctl.cluster.plan.tolerated import new_warnings
+from standfastctl.cluster.plan.voters import VOTER_IDS, in_files
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.catalogue import fill, fixed, names
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
 from standfastctl.cluster.words import ranges
 
-ENSEMBLE = "zookeeper.properties"
 LISTENER = re.compile(r"\w+://(?P<address>[^:/]*):(?P<port>\d+)")
-BROKER_ID, ZOOKEEPER_ID = "hosts.NAME.broker_id", "hosts.NAME.zookeeper_id"
+BROKER_ID = "hosts.NAME.broker_id"
 # Where nothing is written, Kafka's default is in force: a change from or to it counts as well.
 DEFAULTED = ("offsets.topic.num.partitions", "transaction.state.log.num.partitions")
 
@@ -60,6 +63,13 @@ def refusals(
     `topics` are the topics' differences, as `standfast topics --check` prints them. `moving` says
     that the deploy is a step of `fab move-voter`, `securing` that it is one of `fab secure`.
     """
+    about = fixed()["metadata"]
+    if other := [
+        Refusal((name,), "metadata", old, cluster.metadata, about.why, about.instead)
+        for name, old in deployed_with(seen).items()
+        if old != cluster.metadata
+    ]:
+        return folded(other)  # every other difference follows from it
     differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}
     owners = {(key, old): name for name, of in differ.items() for key, (old, _) in of.items()}
     found = [
@@ -88,15 +98,15 @@ def _differences(
 ) -> dict[str, tuple[str, str]]:
     """Return (in use, asked for) of each fixed value that would change, by its fixed.yml name."""
     rendered = {s.service: s.files for s in sets}
-    wanted = _values(rendered.get("kafka", {}), rendered.get("zookeeper", {}))
-    there = _values(in_use.files(seen, "kafka"), in_use.files(seen, "zookeeper"))
+    voter, voter_id = cluster.quorum.service, VOTER_IDS[cluster.metadata]
+    wanted = _values(rendered.get("kafka", {})) | in_files(rendered.get(voter, {})).fixed
+    there = _values(in_use.files(seen, "kafka")) | in_files(in_use.files(seen, voter)).fixed
     # The ids stored with the data count more than those in the configuration.
-    if node.zookeeper_id and seen.myid:
-        wanted[ZOOKEEPER_ID] = str(node.zookeeper_id)
-        there[ZOOKEEPER_ID] = seen.myid
+    if node.voter_id and seen.myid:
+        wanted[voter_id], there[voter_id] = str(node.voter_id), seen.myid
     if isinstance(node, Host):
         wanted[BROKER_ID] = str(node.broker_id)
-        if number := seen.meta_properties.get("broker.id"):
+        if number := broker_id(seen.meta_properties):
             there[BROKER_ID] = number
     if cluster.securing or stages.reached(seen) != cluster.stage:  # TLS has a port of its own
         wanted.pop("ports.kafka", None)
@@ -111,34 +121,23 @@ def _differences(
 def _refusal(node: Node, key: str, old: str, new: str, owner: str) -> Refusal:
     """Build a refusal. `owner` is the machine that already has the `new` value, or ""."""
     about, section = fixed()[key], "witnesses" if isinstance(node, Witness) else "hosts"
-    taken = f"{new} is {owner}'s number, and " if owner and key in (BROKER_ID, ZOOKEEPER_ID) else ""
+    taken = f"{new} is {owner}'s number, and " if owner and key.endswith("_id") else ""
     what = key.replace("hosts.NAME", f"{section}.{node.name}")
     return Refusal((node.name,), what, old, new, f"{taken}{about.why}", about.instead)
 
 
-def _values(kafka: Mapping[str, str], zookeeper: Mapping[str, str]) -> dict[str, str]:
-    """Return the fixed values in a broker's and a voter's files, by their names in fixed.yml."""
+def _values(kafka: Mapping[str, str]) -> dict[str, str]:
+    """Return the fixed values in a broker's files, by their names in fixed.yml."""
     found: dict[str, str] = {}
-    broker, voter = properties(kafka.get(SERVER, "")), properties(zookeeper.get(ENSEMBLE, ""))
+    broker = properties(kafka.get(SERVER, ""))
     if runs := in_use.kafka(kafka):
         found[PROTOCOL] = runs.protocol
         found |= {n: broker[n] for n in ("log.dirs",) if n in broker}
         found |= {n: broker.get(n, str(names("broker")[n]["default"])) for n in DEFAULTED}
-        found[BROKER_ID] = broker.get("broker.id", "")
+        found[BROKER_ID] = broker_id(broker)
         if listener := LISTENER.match(broker.get("listeners", "")):
             found["hosts.NAME.address"] = listener["address"]
             found["ports.kafka"] = listener["port"]
-    if voter:
-        address = voter.get("clientPortAddress") or voter.get("secureClientPortAddress", "")
-        found |= {n: voter[n] for n in ("dataDir", "dataLogDir") if n in voter}
-        found["hosts.NAME.address"] = address
-        found["ports.zookeeper"] = voter.get("clientPort") or voter.get("secureClientPort", "")
-        for line in _members(voter).values():
-            host, _, ports = line.partition(":")
-            if host == address:
-                peer, _, election = ports.partition(":")
-                found["ports.zookeeper_peer"] = peer
-                found["ports.zookeeper_election"] = election
     return found
 
 
@@ -216,13 +215,7 @@ def _of_protocol(
     ]
 
 
-# --- the ensemble ---
-
-
-def _members(settings: Mapping[str, str]) -> dict[str, str]:
-    """The voters that a zookeeper.properties names: number to "address:peer:election"."""
-    prefix = "server."
-    return {n.removeprefix(prefix): v for n, v in settings.items() if n.startswith(prefix)}
+# --- the voters ---
 
 
 def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> list[Refusal]:
@@ -233,10 +226,10 @@ def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> 
     leader of its own.
     """
     found = []
-    about = fixed()["voters"]
-    new = {str(v.zookeeper_id) for v in cluster.voters.values()}
+    about = modes.of(cluster).refused.get("move-voter") or fixed()["voters"]
+    new = {str(v.voter_id) for v in cluster.voters.values()}
     for name, machine in seen.items():
-        old = set(_members(properties(in_use.files(machine, "zookeeper").get(ENSEMBLE, ""))))
+        old = in_files(in_use.files(machine, cluster.quorum.service)).numbers
         if not old or len(old ^ new) <= most:
             continue
         was, now = (" ".join(sorted(numbers, key=int)) for numbers in (old, new))

@@ -11,12 +11,14 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from standfastctl.cluster.files.hosts_file import with_machines
-from standfastctl.cluster.files.layout import DATA, KAFKA, PROGRAMS, SPOOLS, ZOOKEEPER
+from standfastctl.cluster.files.layout import DATA, KAFKA, PROGRAMS, SPOOLS
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health import machines as health
 from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.health.servers import broker_id
 from standfastctl.cluster.inventory.check_unsupported import ADOPTING
 from standfastctl.cluster.model import Cluster, Host, Machine, Monitor, Producer, Witness
+from standfastctl.cluster.observed.look_at import PLACES
 from standfastctl.cluster.observed.seen import Listener, MachineSeen
 from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.cluster.preflight.listeners import cut_off
@@ -151,17 +153,19 @@ def others(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 
 
 def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Find Kafka's or ZooKeeper's data that are there before the first deploy. If the cluster runs
+    """Find a broker's or a voter's data that are there before the first deploy. If the cluster runs
     already they are accepted: a reinstalled machine may have kept its disk.
     """
     if seen.running:
         return []
     found, meta = {}, seen.machine.meta_properties
     if meta and not seen.machine.set_of("kafka").installed:
-        there = f"broker {meta.get('broker.id', '?')} of cluster {meta.get('cluster.id', '?')}"
+        there = f"broker {broker_id(meta) or '?'} of cluster {meta.get('cluster.id', '?')}"
         found[KAFKA] = there
-    if seen.machine.myid and not seen.machine.set_of("zookeeper").installed:
-        found[ZOOKEEPER] = f"voter {seen.machine.myid} of some ensemble"
+    voter, of = cluster.quorum.service, seen.machine.voter_cluster_id
+    if seen.machine.myid and not seen.machine.set_of(voter).installed:
+        whose = f"cluster {of}" if of else "some ensemble"
+        found[PLACES[voter][0]] = f"voter {seen.machine.myid} of {whose}"
     look = f"whose are they? Take another machine, or move them away; {ADOPTING}"
     return [Finding(path, "no data", whose, look) for path, whose in found.items()]
 
@@ -169,7 +173,7 @@ def data(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
 def places(cluster: Cluster, machine: Machine) -> dict[int, str]:
     """The ports that others must reach on a machine, each with its service."""
     found = dict.fromkeys(
-        cluster.voter_ports if machine.name in cluster.voters else (), "zookeeper"
+        cluster.voter_ports if machine.name in cluster.voters else (), cluster.quorum.service
     )
     kafka = dict.fromkeys(cluster.kafka_ports, "kafka")
     return {**found, **kafka} if isinstance(machine, Host) else found

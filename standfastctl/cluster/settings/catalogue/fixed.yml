@@ -11,10 +11,14 @@ hosts.NAME.zookeeper_id:
   why: >-
     the others count its votes under the old number; under two numbers one voter could vote twice
   instead: put it back; a machine that replaces another one takes its number
+hosts.NAME.voter_id:
+  why: >-
+    the others count its votes under the old number, and its disk is formatted for that one
+  instead: put it back; a machine that replaces another one takes its number
 hosts.NAME.address:
   why: >-
     the other brokers and voters look for it at the old address until each of them is restarted, and
-    the ensemble could lose its majority half-way
+    the voters could lose their majority half-way
   instead: put it back; only a new machine may bring another one (standfastctl replace)
 ports.kafka:
   why: >-
@@ -36,6 +40,16 @@ ports.zookeeper_election:
     voters are restarted one by one, those with the new port do not find those with the old one, and
     the ensemble would lose its majority half-way
   instead: put it back
+ports.controller:
+  why: >-
+    controllers are restarted one by one, those with the new port do not find those with the old one,
+    and the quorum would lose its majority half-way
+  instead: put it back
+metadata:
+  why: >-
+    the new voters would know none of the topics, and the brokers would not start on their disks
+  instead: >-
+    put it back; to change the mode, deploy a new cluster on other machines and move the applications
 security:
   why: >-
     servers are restarted one by one, and meanwhile those with TLS and those without it could not talk

@@ -249,6 +249,7 @@ def test_every_sentence_belongs_to_a_setting_that_there_is() -> None:
     known = {e.name for kind in ("broker", "zookeeper") for e in catalogue(kind).entries}
     keys = ("hosts.NAME.", "ports.")
     others = {n for n in fixed() if not n.startswith(keys)} - {
+        "metadata",
         "security",
         "voters",
         "the protocol of an upgrade",

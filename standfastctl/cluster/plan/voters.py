@@ -1,0 +1,52 @@
+"""What a voter's files say that no deploy may change. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from standfastctl.cluster.files.difference import properties
+from standfastctl.cluster.model import CONTROLLER_IDS
+
+ADDRESS = "hosts.NAME.address"
+VOTER_IDS = {"zookeeper": "hosts.NAME.zookeeper_id", "kraft": "hosts.NAME.voter_id"}
+
+
+@dataclass(frozen=True)
+class VoterFiles:
+    """`fixed` has values by their names in fixed.yml; `numbers` are the voters that it lists."""
+
+    fixed: dict[str, str] = field(default_factory=dict)
+    numbers: frozenset[str] = frozenset()
+
+
+def in_files(files: Mapping[str, str]) -> VoterFiles:
+    """Read the files of a voter of either kind. Any others say nothing."""
+    for name, read in ("zookeeper.properties", _zookeeper), ("controller.properties", _controller):
+        if settings := properties(files.get(name, "")):
+            return read(settings)
+    return VoterFiles()
+
+
+def _zookeeper(settings: Mapping[str, str]) -> VoterFiles:
+    prefix = "server."
+    members = {n.removeprefix(prefix): v for n, v in settings.items() if n.startswith(prefix)}
+    address = settings.get("clientPortAddress") or settings.get("secureClientPortAddress", "")
+    found = {n: settings[n] for n in ("dataDir", "dataLogDir") if n in settings}
+    found[ADDRESS] = address
+    found["ports.zookeeper"] = settings.get("clientPort") or settings.get("secureClientPort", "")
+    for line in members.values():
+        host, _, ports = line.partition(":")
+        if host == address:
+            peer, _, election = ports.partition(":")
+            found["ports.zookeeper_peer"] = peer
+            found["ports.zookeeper_election"] = election
+    return VoterFiles(found, frozenset(members))
+
+
+def _controller(settings: Mapping[str, str]) -> VoterFiles:
+    address, _, port = settings.get("listeners", "").partition("://")[2].rpartition(":")
+    ids = re.findall(r"(\d+)@", settings.get("controller.quorum.voters", ""))
+    numbers = frozenset(str(int(one) - CONTROLLER_IDS) for one in ids)
+    return VoterFiles({ADDRESS: address, "ports.controller": port}, numbers)
