@@ -48,9 +48,8 @@ GATE = f"""
 import pathlib, sys
 sys.path.insert(0, "{PROGRAMS}/host/current/lib")
 from standfast.gate import broker
-client = broker.clients.zookeeper(sys.argv[1].split(","))
-client.start()
-broker._faults(broker.Data(pathlib.Path("{DATA}")), 1, broker.look(client, True), False)
+quorum = broker.connect.connect("zookeeper", sys.argv[1].split(","))
+broker._faults(broker.Data(pathlib.Path("{DATA}")), 1, quorum.partitions(True), False)
 """
 HOLE = f"""
 import sqlite3

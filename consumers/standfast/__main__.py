@@ -32,7 +32,7 @@ SUBCOMMANDS = {
     "events": "standfast.timeline.journals",
     "page": "standfast.page.serve",
     "alert": "standfast.alert.alert",
-    "deregister": "standfast.servers.deregister",
+    "deregister": "standfast.quorum.deregister",
     "guardian": "standfast.guardian.guardian",
     "gate": "standfast.gate.command",
     "ensemble": "standfast.ensemble.command",
@@ -67,7 +67,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   ask         print what the cluster's Kafka and ZooKeeper say, as JSON
   ensemble    narrow the quorum to the voters that are left, and end that
   guardian    let the last broker alive take writes alone, and end that again
-  deregister  take a dead broker's registration out of ZooKeeper
+  deregister  end a dead broker's session, so that the others take over at once
 
 exit codes: 0 done, 1 failed, 2 wrong usage or invalid input, 3 records wait, 130 interrupted"""
 

@@ -56,8 +56,8 @@ consumers/standfast/guardian/decide.py:
       text: if own.get(k) == ALONE[k] != v}
       becomes: if ALONE[k] != v}
 
-consumers/standfast/guardian/registry.py:
-  tests: [standfast/guardian/test_registry]
+consumers/standfast/quorum/registry.py:
+  tests: [standfast/quorum/test_registry]
   without:
     - why: No answer of a ZooKeeper that lags behind is believed.
       text: self._client.sync_async("/brokers").get(timeout=PATIENCE)

@@ -1,5 +1,16 @@
 # What ends a process that hangs, and takes a dead one out at once; and what leaves the living alone.
 
+consumers/standfast/quorum/deregister.py:
+  tests: [standfast/servers/test_deregister]
+  without:
+    - why: A broker's restart never waits longer than its deadline.
+      text: |-
+        alarm.start()
+      becomes: ''
+    - why: Under systemd a failure never keeps the broker from its restart.
+      text: failed = 0 if "SERVICE_RESULT" in os.environ else 1
+      becomes: failed = 1
+
 consumers/standfast/servers/deregister.py:
   tests: [standfast/servers/test_deregister]
   without:
@@ -17,16 +28,9 @@ consumers/standfast/servers/deregister.py:
         seen = f"{server} does not serve"
                             continue
       becomes: return False, server
-    - why: A broker's restart never waits longer than its deadline.
-      text: |-
-        alarm.start()
-      becomes: ''
     - why: A registration that was made since belongs to a newer process.
       text: if registered > began
       becomes: if False
-    - why: Under systemd a failure never keeps the broker from its restart.
-      text: failed = 0 if "SERVICE_RESULT" in os.environ else 1
-      becomes: failed = 1
 
 consumers/standfast/probe/decide.py:
   tests: [standfast/probe/test_probe]

@@ -9,9 +9,6 @@ consumers/standfast/gate/broker.py:
     - why: Copies that lie there out of sync are looked at as well, and mended.
       text: names |= set(data.partitions()) & seen.states.keys()
       becomes: pass
-    - why: No answer from before a power cut is believed.
-      text: client.sync_async("/brokers").get(timeout=PATIENCE)
-      becomes: pass
     - why: A broker does not start where ZooKeeper does not say what is in sync.
       text: |-
         no start yet", 4)
@@ -26,7 +23,7 @@ consumers/standfast/gate/broker.py:
       text: args.whole.unlink()
       becomes: pass
     - why: The gates of the other brokers know what is damaged here.
-      text: _tell(client, me, faults)
+      text: _tell(quorum, me, faults)
       becomes: pass
     - why: A gate that others wait for stays readable for a moment after it goes on.
       text: time.sleep(LINGERS)
@@ -35,8 +32,15 @@ consumers/standfast/gate/broker.py:
       text: answers = _answering(seen.brokers) if foreign else frozenset()
       becomes: answers = frozenset(seen.brokers)
     - why: A look that failed is no ground for a start.
-      text: return f"ZooKeeper does not say any more which copies are in sync ({again})"
+      text: return f"{quorum.title} does not say any more which copies are in sync ({again})"
       becomes: break
+
+consumers/standfast/quorum/zookeeper.py:
+  tests: [standfast/gate/test_broker]
+  without:
+    - why: No answer from before a power cut is believed.
+      text: client.sync_async("/brokers").get(timeout=SLOW)
+      becomes: pass
     - why: A topic that is not flushed record by record may end early; another may not.
       text: 'seen.flushed[name] = own["flush.messages"] == "1" if "flush.messages" in own else flush'
       becomes: seen.flushed[name] = False

@@ -101,6 +101,11 @@ class Client:
         alone.create(path, content)
         return Answer(alone.commit_async().get(1)[0])
 
+    def set_async(self, path: str, content: bytes, version: int) -> Answer:
+        alone = self.transaction()
+        alone.set_data(path, content, version)
+        return Answer(alone.commit_async().get(1)[0])
+
     def ensure_path_async(self, path: str) -> Answer:
         return Answer(path)
 

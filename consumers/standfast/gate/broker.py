@@ -1,57 +1,34 @@
-"""The start gate of a broker: compares its copies with what ZooKeeper says of them.
+"""The start gate of a broker: compares its copies with what the quorum says of them.
 
 It decides with standfast.gate.decide. While it waits it tells the gates of the other brokers what
-is damaged here (/standfast/gates): after a power cut on all, each may wait for the others.
-
-Over 300 lines: it is one start, read from top to bottom.
+is damaged here: after a power cut on all, each may wait for the others.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from standfast import clients
 from standfast.gate import held, whose
 from standfast.gate.decide import Others, Step, step
 from standfast.on_disk import small_files
 from standfast.on_disk.copies import Data, Fault
-from standfast.servers import deregister, questions, registered
+from standfast.quorum import connect
+from standfast.quorum.interface import Quorum, Seen, Unknown
+from standfast.servers import questions, registered
 from standfast.supervision import Sparing, alarm, say, some, turns
 
 if TYPE_CHECKING:
     import argparse
 
-    from kazoo.client import KazooClient
-
 ADDRESS = "STANDFAST_BROKER"  # its own "host:port"; no option, which an older gate would refuse
-GATES = "/standfast/gates"  # a node for each waiting gate, listing its damaged partitions
-PATIENCE = 5.0  # seconds for one answer of ZooKeeper's: a busy machine's may take three
 HEARD = 2.0  # seconds for another broker's answer; it is asked again and again
 EVERY = 1.0  # seconds between two looks
 FASTER = 5 * EVERY  # seconds past the deadline, where others change the same in-sync set
 LINGERS = 2 * EVERY  # seconds that this gate's node stays for other gates to read
-
-
-@dataclass(frozen=True)
-class Seen:
-    """What ZooKeeper says. By partition: its state, whether its topic is compacted, and whether
-    each record is flushed. By broker id: the registered address, and the damaged partitions that
-    its gate `told` of. `cluster` is Kafka's cluster id, "" if no broker ever started.
-    """
-
-    states: dict[str, registered.State] = field(default_factory=dict)
-    compacted: dict[str, bool] = field(default_factory=dict)
-    flushed: dict[str, bool] = field(default_factory=dict)
-    brokers: dict[int, str] = field(default_factory=dict)
-    told: dict[int, frozenset[str]] = field(default_factory=dict)
-    cluster: str = ""
 
 
 def run(args: argparse.Namespace) -> int:
@@ -59,19 +36,18 @@ def run(args: argparse.Namespace) -> int:
 
     Returns 0 where the broker may start, else 1: the reason was told.
     """
-    servers = [server for server in args.zookeeper.split(",") if server]
     everything = bool(args.whole and args.whole.exists())
-    client = clients.zookeeper(servers, timeout=6.0, steadfast=True)
-    client.start_async()
+    quorum = connect.connect(*connect.voters(args))
     data, faults = Data(args.data), dict[str, Fault]()
 
     def ask() -> Seen:
-        return look(client, args.flush)
+        return quorum.partitions(args.flush)
 
     try:
         seen = _asked(ask, time.monotonic() + args.deadline)
         if isinstance(seen, str):
-            say(f"gate: ZooKeeper does not say which copies are in sync ({seen}): no start yet", 4)
+            unknown = f"{quorum.title} does not say which copies are in sync ({seen})"
+            say(f"gate: {unknown}: no start yet", 4)
             return 1
         if why := whose.stranger(args.data, seen.cluster):
             held.tell(
@@ -80,13 +56,14 @@ def run(args: argparse.Namespace) -> int:
             return 1
         faults = _faults(data, args.broker_id, seen, everything)
         # The deadline begins here: reading the data may have taken long.
-        why = _cleared(client, args.broker_id, args.deadline, ask, seen, faults)
-        if ADDRESS in os.environ and args.broker_id in seen.brokers and not (why or faults):
-            _make_room(client, args.broker_id, os.environ[ADDRESS])
+        why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
+        address = "" if why else os.environ.get(ADDRESS, "")
+        if address and (done := quorum.make_room(args.broker_id, address, not faults)):
+            say(f"gate: {done}")
     except OSError as error:  # a folder that cannot be read
         why = f"{error.filename or args.data}: {error.strerror}"
     finally:
-        client.stop()
+        quorum.close()
     home, me = args.data.parent, f"broker {args.broker_id}"
     why = why or _mended(data, args, faults.values())
     if why:
@@ -100,58 +77,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 # --- what there is ---
-
-
-def look(client: KazooClient, flush: bool) -> Seen:
-    """Return what ZooKeeper says of partitions and brokers. `flush` is the default for a topic.
-    Raises registered.errors(), also if a topic is deleted meanwhile: ask again.
-    """
-    from kazoo.exceptions import NoNodeError
-
-    if not client.connected:
-        raise ConnectionError("not connected to any that serves")
-    client.sync_async("/brokers").get(timeout=PATIENCE)
-    cluster = whose.cluster(client, PATIENCE)
-    if client.exists_async("/brokers/topics").get(timeout=PATIENCE) is None:
-        return Seen(cluster=cluster)  # no broker ever started here
-    brokers = {n: _address(content) for n, content in _nodes(client, "/brokers/ids").items()}
-    told = {n: frozenset(content) for n, content in _nodes(client, GATES).items()}
-    try:
-        return _partitions(client, flush, Seen(brokers=brokers, told=told, cluster=cluster))
-    except NoNodeError as error:
-        raise NoNodeError("a topic was deleted while it was read") from error
-
-
-def _partitions(client: KazooClient, flush: bool, seen: Seen) -> Seen:
-    states = registered.states(client, PATIENCE)
-    asked = {name: client.get_async(f"/config/topics/{name}") for name in states}
-    for topic, of in states.items():
-        own = json.loads(asked[topic].get(timeout=PATIENCE)[0]).get("config", {})
-        for number, state in of.items():
-            name = f"{topic}-{number}"
-            seen.states[name] = state
-            seen.compacted[name] = "compact" in own.get("cleanup.policy", "delete")
-            seen.flushed[name] = own["flush.messages"] == "1" if "flush.messages" in own else flush
-    return seen
-
-
-def _nodes(client: KazooClient, folder: str) -> dict[int, Any]:
-    """The contents of the nodes in `folder` that are named by a broker's number."""
-    from kazoo.exceptions import NoNodeError
-
-    found = {}
-    try:
-        names = client.get_children_async(folder).get(timeout=PATIENCE)
-    except NoNodeError:
-        return {}
-    for name, asked in {n: client.get_async(f"{folder}/{n}") for n in names}.items():
-        with suppress(NoNodeError):  # it went meanwhile
-            found[int(name)] = json.loads(asked.get(timeout=PATIENCE)[0])
-    return found
-
-
-def _address(broker: Mapping[str, Any]) -> str:
-    return str(broker["endpoints"][0]).partition("://")[2]
 
 
 def _faults(data: Data, me: int, seen: Seen, everything: bool) -> dict[str, Fault]:
@@ -169,7 +94,7 @@ def _faults(data: Data, me: int, seen: Seen, everything: bool) -> dict[str, Faul
 
 
 def _cleared(
-    client: KazooClient,
+    quorum: Quorum,
     me: int,
     patience: float,
     ask: Callable[[], Seen],
@@ -188,7 +113,7 @@ def _cleared(
         if not against:
             break
         cuts = {name: what for name, what in steps.items() if isinstance(what, set)}
-        if not [n for n, to in cuts.items() if _cut(client, me, n, seen.states[n], to)]:
+        if not [n for n, to in cuts.items() if _cut(quorum, me, n, seen.states[n], to)]:
             # If somebody else changed an in-sync set first, look again.
             if late and (not cuts or time.monotonic() >= deadline + FASTER):
                 return _refusal(steps, faults)
@@ -196,11 +121,11 @@ def _cleared(
             if waits and saying.now("waits", waits):
                 say(f"gate: waits: {waits}", 4)
             if me not in seen.told:
-                _tell(client, me, faults)
+                _tell(quorum, me, faults)
             time.sleep(EVERY)
         again = _asked(ask, max(deadline, time.monotonic() + EVERY))
         if isinstance(again, str):  # what was seen before is no ground for a start
-            return f"ZooKeeper does not say any more which copies are in sync ({again})"
+            return f"{quorum.title} does not say any more which copies are in sync ({again})"
         seen = again
     if me in seen.told and len(seen.told) > 1:
         time.sleep(LINGERS)
@@ -229,44 +154,25 @@ def _answering(brokers: Mapping[int, str]) -> frozenset[int]:
     return frozenset(questions.each(questions.kafka_metadata, brokers, HEARD))
 
 
-def _cut(
-    client: KazooClient, me: int, name: str, state: registered.State, to: Collection[int]
-) -> bool:
+def _cut(quorum: Quorum, me: int, name: str, state: registered.State, to: Collection[int]) -> bool:
     """Cut the in-sync set down to `to`; return whether that worked. Logs the old set first."""
     say(f"gate: {name}: in sync are {_numbers(state.isr)}; from now on {_numbers(to)}", 4)
     try:
-        done = registered.cut(client, me, name, state, to, PATIENCE)
-    except registered.errors() as error:
-        say(f"gate: {name}: ZooKeeper did not take that: {error!r}", 4)
+        done = quorum.cut(me, name, state, to)
+    except Unknown as error:
+        say(f"gate: {name}: {quorum.title} did not take that: {error}", 4)
         return False
     if not done:
         say(f"gate: {name}: somebody changed it first, or is back: looks again", 4)
     return done
 
 
-def _make_room(client: KazooClient, me: int, address: str) -> None:
-    """Remove this broker's registration from before the machine died. A restarted ensemble renews
-    each old session, and a broker that finds its own registration exits with NodeExists.
-
-    Acts only while the machine of each registered broker is up, and no broker listens yet: a
-    controller would take this whole copy out of the in-sync sets first, and might keep a dead one.
-    """
-    try:
-        brokers = map(_address, _nodes(client, "/brokers/ids").values())
-        if not any(map(deregister.may_live, brokers)):
-            say(f"gate: {deregister.remove(client, me, address, time.time())[1]}")
-    except registered.errors() as error:
-        say(f"gate: broker {me} stays registered until its session ends: {error!r}", 4)
-
-
-def _tell(client: KazooClient, me: int, faults: Collection[str]) -> None:
+def _tell(quorum: Quorum, me: int, faults: Collection[str]) -> None:
     """Tell the others' gates what is damaged here, for as long as this one waits."""
-    content = json.dumps(sorted(faults)).encode()
-    asked = client.create_async(f"{GATES}/{me}", content, ephemeral=True, makepath=True)
     try:
-        asked.get(timeout=PATIENCE)
-    except registered.errors() as error:
-        say(f"gate: cannot tell the others what is damaged: {error!r}", 4)
+        quorum.tell(me, faults)
+    except Unknown as error:
+        say(f"gate: cannot tell the others what is damaged: {error}", 4)
 
 
 def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> str:
@@ -323,6 +229,6 @@ def _asked(ask: Callable[[], Seen], deadline: float) -> Seen | str:
     for _ in turns(deadline - time.monotonic(), 0.05):
         try:
             return ask()
-        except registered.errors() as error:
-            why = str(error) or type(error).__name__
+        except Unknown as error:
+            why = str(error)
     return why

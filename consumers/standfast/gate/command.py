@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from standfast.errors import Failure
 from standfast.gate import broker, clock, voter
+from standfast.quorum import connect
 
 if TYPE_CHECKING:
     import argparse
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     kinds = parser.add_subparsers(dest="kind", required=True, metavar="kafka|zookeeper")
     kafka = kinds.add_parser("kafka", help="before a broker starts")
-    kafka.add_argument("--zookeeper", required=True, metavar="HOST:PORT,…", help="the ensemble")
+    connect.add_voters(kafka)
     kafka.add_argument("--broker-id", required=True, type=int, metavar="N")
     kafka.add_argument("--flush", action="store_true", help="each record is flushed by default")
     whole = "where this file lies every segment is read; it is removed then"

@@ -5,25 +5,12 @@ An empty ZooKeeper would let any copy lead, and have the first broker give the c
 
 from __future__ import annotations
 
-import json
 from typing import TYPE_CHECKING
 
 from standfast.on_disk import small_files
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    from kazoo.client import KazooClient
-
-
-def cluster(client: KazooClient, patience: float) -> str:
-    """The id of Kafka's cluster, "" where no broker ever started. `patience` in seconds."""
-    from kazoo.exceptions import NoNodeError
-
-    try:
-        return str(json.loads(client.get_async("/cluster/id").get(timeout=patience)[0])["id"])
-    except NoNodeError:
-        return ""
 
 
 def stranger(data: Path, known: str) -> str:

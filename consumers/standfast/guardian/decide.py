@@ -11,12 +11,11 @@ docs/architecture.md has the decision as a table.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 from itertools import chain
-from typing import Literal
 
+from standfast.quorum.interface import Action, Change, Do, Record, Settings, Sight, Topic
 from standfast.supervision import some
 
 # How long the quorum must have shown that brokers are missing, in seconds. A survivor's own session
@@ -29,82 +28,6 @@ STARTING = 60.0
 
 ALONE = {"min.insync.replicas": "1", "flush.messages": "1"}
 MIN_ISR = "min.insync.replicas"
-
-Settings = Mapping[str, str]
-Change = Mapping[str, str | None]  # of a topic's own settings; None: not set
-Do = Literal["nothing", "lower", "hold", "restore"]
-
-
-@dataclass(frozen=True)
-class Topic:
-    """A topic: its `own` settings, and for each partition the broker ids of the in-sync replicas
-    and of all replicas.
-    """
-
-    own: Settings
-    isr: Sequence[tuple[int, ...]]
-    replicas: Sequence[tuple[int, ...]]
-
-
-@dataclass(frozen=True)
-class Record:
-    """What guardians found before they lowered anything: whose copy stood alone first (broker id),
-    since when (Unix seconds), and what was set on each topic itself.
-    """
-
-    survivor: int
-    since: float
-    topics: Mapping[str, Change]
-
-    def dump(self) -> bytes:
-        """Return the record as the JSON that ZooKeeper stores."""
-        content = {"survivor": self.survivor, "since": self.since, "topics": self.topics}
-        return json.dumps(content, sort_keys=True).encode()
-
-    @classmethod
-    def load(cls, data: bytes) -> Record:
-        """Parse what `dump` returned. Raises ValueError if `data` is no record."""
-        try:
-            content = json.loads(data)
-            topics = {str(t): dict(own) for t, own in content["topics"].items()}
-            return cls(int(content["survivor"]), float(content["since"]), topics)
-        except (KeyError, TypeError, AttributeError) as error:
-            raise ValueError(f"not a guardian's record ({error!r})") from error
-
-
-@dataclass(frozen=True)
-class Sight:
-    """One look, after a sync(), at brokers by their ids.
-
-    `registered`: the brokers in ZooKeeper. `silent`: for each broker that is neither registered nor
-    answers, the seconds for which every look has shown that; a single missing broker is neither
-    asked nor listed. `met`: the brokers that have answered since this one started. `record`: of a
-    last stand. `topics`: every topic; read only while there is a record or a dead broker.
-    """
-
-    registered: frozenset[int]
-    silent: Mapping[int, float] = field(default_factory=dict)
-    met: frozenset[int] = frozenset()
-    record: Record | None = None
-    topics: Mapping[str, Topic] = field(default_factory=dict)
-
-
-@dataclass(frozen=True)
-class Action:
-    """What to do, and why in a sentence.
-
-    `topics`: the settings to set on each topic. `record`: what ZooKeeper must hold before the first
-    topic is lowered, or after the last is restored (None: nothing). `alone`: the broker of each
-    lowered partition that has one live copy. `waiting`: while `alone` has entries, the partitions
-    that nobody can lead; afterwards, the partitions that lack in-sync replicas.
-    """
-
-    do: Do
-    why: str
-    topics: Mapping[str, Change] = field(default_factory=dict)
-    record: Record | None = None
-    alone: Mapping[str, int] = field(default_factory=dict)
-    waiting: tuple[str, ...] = ()
 
 
 def dead(brokers: Collection[int], seen: Sight, noted: bool = False) -> bool:
@@ -217,11 +140,6 @@ def _lacking(name: str, saved: Change, default: int, seen: Sight) -> list[str]:
         for number, (isr, replicas) in enumerate(zip(topic.isr, topic.replicas, strict=True))
         if len(seen.registered.intersection(isr)) < min(least, len(replicas))
     ]
-
-
-def changed(own: Settings, change: Change) -> dict[str, str]:
-    """A topic's own settings after a change."""
-    return {k: v for k, v in {**own, **change}.items() if v is not None}
 
 
 def _wants(topic: Topic, default: int) -> int:

@@ -1,10 +1,10 @@
 """Let the last copy of a partition take writes alone, and put back what was there when another is
 back.
 
-Every half second the guardian asks ZooKeeper, after a sync(), which brokers are registered. While
-more than one is missing, it asks the missing ones directly. It also asks each registered broker
+Every half second the guardian asks the quorum which brokers are registered. While more
+than one is missing, it asks the missing ones directly. It also asks each registered broker
 until that has answered once since this host's broker started. standfast.guardian.decide decides.
-One guardian runs on each host; each makes its changes in transactions, by version.
+One guardian runs on each host.
 """
 
 from __future__ import annotations
@@ -18,25 +18,24 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from standfast import clients, textfile
+from standfast import textfile
 from standfast.ensemble import ensemble
-from standfast.guardian.decide import BELIEF, Action, Record, Sight, dead, decide
+from standfast.guardian.decide import BELIEF, dead, decide
 from standfast.guardian.log import Log
-from standfast.guardian.registry import PATIENCE, Registry, Unknown
 from standfast.metrics.text import publish, sample
+from standfast.quorum.connect import connect
+from standfast.quorum.interface import PATIENCE, Action, Quorum, Record, Sight, Unknown
 from standfast.servers import questions
 from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, notify, say
 
 if TYPE_CHECKING:
     import argparse
 
-    from kazoo.client import KazooClient
-
 EVERY = 0.5  # seconds between two looks
 ANSWER = 0.6  # seconds for another broker's answer: one that lives needs 0.01
 SESSION = 3.0  # seconds; a server that died silently is left after two thirds of it
 TOO_LATE = 2.0  # seconds after which what a look showed is no ground for an action
-QUIET = 15.0  # seconds without ZooKeeper that are not worth a line: it boots, or elects
+QUIET = 15.0  # seconds without a quorum that are not worth a line: it boots, or elects
 
 
 @dataclass(frozen=True)
@@ -66,12 +65,11 @@ def run(args: argparse.Namespace) -> int:
     config = textfile.read(args.config, Config)
     stop = Stop().install()
     # This host's voter comes first: it lives as long as this host's broker does.
-    client = clients.zookeeper(config.zookeeper, timeout=SESSION, steadfast=True)
-    client.start_async()
+    quorum = connect("zookeeper", config.zookeeper, SESSION)
     try:
-        Guardian(config, client).watch(stop)
+        Guardian(config, quorum).watch(stop)
     finally:
-        client.stop()
+        quorum.close()
     return 0
 
 
@@ -80,9 +78,9 @@ class Guardian:
     and what it has said. It reads all else anew at each look.
     """
 
-    def __init__(self, config: Config, client: KazooClient) -> None:
+    def __init__(self, config: Config, quorum: Quorum) -> None:
         self.config = config
-        self.registry = Registry(client)
+        self.quorum = quorum
         self._others = frozenset(config.brokers) - {config.broker_id}
         self._silent: dict[int, float] = {}  # since when (monotonic) each broker is silent
         self._looked = self._knew = time.monotonic()  # the last look, and the last whole turn
@@ -102,12 +100,12 @@ class Guardian:
                 action = self.turn()
                 status = action.why
             except Unknown as unknown:
-                status = f"ZooKeeper does not say who lives: {unknown}"
-                if began - self._knew > QUIET and self._saying.now("zookeeper", "away"):
+                status = f"{self.quorum.title} does not say who lives: {unknown}"
+                if began - self._knew > QUIET and self._saying.now("quorum", "away"):
                     say(f"guardian: {status}", 4)
             else:
                 self._knew = time.monotonic()
-                self._saying.over("zookeeper")
+                self._saying.over("quorum")
             self._publish(informed=self._knew >= began)
             watchdog.ready()
             notify(f"WATCHDOG=1\nSTATUS={status}")
@@ -123,7 +121,7 @@ class Guardian:
         """Look once, act on the decision, and return the action. Raises Unknown."""
         began, seen = self._look()
         if seen.record is not None or any(dead([number], seen) for number in seen.silent):
-            seen = self.registry.whole(seen)
+            seen = self.quorum.whole(seen)
             if time.monotonic() - began > TOO_LATE:
                 # Reading many topics is slow. Their versions guard them; ask anew who lives.
                 began, again = self._look()
@@ -133,7 +131,7 @@ class Guardian:
         if action.do in ("lower", "restore"):
             if time.monotonic() - began > TOO_LATE:
                 raise Unknown("the look took too long to act on it")
-            self.registry.apply(action)
+            self.quorum.apply(action)
         if all(seconds >= BELIEF for seconds in seen.silent.values()):
             self._sync(action)
             self._log.take(seen, action)
@@ -147,7 +145,7 @@ class Guardian:
         before, self._silent = self._silent, {}
         if began - self._looked > EVERY + 2 * PATIENCE:
             before = {}  # it stood still itself: what was before proves nothing
-        seen = self.registry.look()
+        seen = self.quorum.look()
         missing = self._others - seen.registered
         if len(missing) < 2:
             missing = frozenset()  # the others have two copies of everything

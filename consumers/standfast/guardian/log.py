@@ -10,7 +10,8 @@ import os
 import time
 from pathlib import Path
 
-from standfast.guardian.decide import Action, Sight, teller
+from standfast.guardian.decide import teller
+from standfast.quorum.interface import Action, Sight
 from standfast.supervision import HOUR, Sparing, alarm, over, say, some
 
 

@@ -1,10 +1,5 @@
 """Take a dead broker's registration out of ZooKeeper, so that the others take over at once.
 
-kafka.service runs this after its main process is gone (ExecStopPost=). Without it everything
-waits until the dead broker's session ends, and its next start may die on NodeExists. After an
-orderly stop nothing is registered any more, and nothing is done. After the machine's own death the
-start gate does the same.
-
 What it deletes was registered by the process that died, and by no other:
   - nothing listens on the broker's address any more (a live broker is never deregistered),
   - the registration names this very address, and was made before this command began: while
@@ -17,21 +12,14 @@ from __future__ import annotations
 
 import errno
 import json
-import os
-import sys
-import threading
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from standfast import clients
-from standfast.errors import UserError
 from standfast.servers import questions, registered
-from standfast.supervision import say
 
 if TYPE_CHECKING:
-    import argparse
-
     from kazoo.client import KazooClient
 
 # How long one ZooKeeper server may take for its answer, in seconds: a local one needs 0.01.
@@ -46,52 +34,6 @@ class Node:
     data: bytes
     version: int
     session: int
-
-
-def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--zookeeper",
-        required=True,
-        metavar="HOST:PORT,…",
-        help="the ensemble; the first one is asked first: put the local one there",
-    )
-    parser.add_argument("--broker-id", required=True, type=int, metavar="N")
-    parser.add_argument(
-        "--host", required=True, metavar="ADDRESS", help="the broker's advertised address"
-    )
-    parser.add_argument("--port", type=int, default=9092)
-    parser.add_argument(
-        "--deadline",
-        type=float,
-        default=2.0,
-        metavar="SECONDS",
-        help="give up after this long, whatever happens (default: 2)",
-    )
-
-
-def run(args: argparse.Namespace) -> int:
-    """Return 0 if the broker is no longer registered, else 1. Under systemd, always 0."""
-    began = time.time()
-    servers = [server.strip() for server in args.zookeeper.split(",") if server.strip()]
-    for server in servers or [""]:
-        if not server.rpartition(":")[0] or not server.rpartition(":")[2].isdecimal():
-            raise UserError(
-                "--zookeeper", f"should be host:port,host:port,…, is {args.zookeeper!r}"
-            )
-    if args.deadline <= 0:
-        raise UserError("--deadline", f"must be more than 0 seconds, is {args.deadline:g}")
-    # A restart must not fail or wait for this: the session's time-out is the fallback.
-    failed = 0 if "SERVICE_RESULT" in os.environ else 1
-    alarm = threading.Timer(args.deadline, _give_up, (args.broker_id, args.deadline, failed))
-    alarm.daemon = True
-    alarm.start()
-    # The timer is for a hang. An unreachable server is given up earlier, with a reason.
-    deadline = time.monotonic() + args.deadline - min(0.2, args.deadline / 2)
-    address = f"{args.host}:{args.port}"
-    done, sentence = deregister(servers, args.broker_id, address, began, deadline)
-    alarm.cancel()
-    say(f"deregister: {sentence}", 6 if done else 4)
-    return 0 if done else failed
 
 
 def judge(
@@ -207,13 +149,3 @@ def may_live(address: str) -> str:
             return ""
         return f"whether {address} still listens cannot be told ({error})"
     return f"something listens on {address}; stop kafka.service first"
-
-
-def _give_up(broker_id: int, deadline: float, code: int) -> None:
-    say(
-        f"deregister: gave up after {deadline:g} s: broker {broker_id} stays registered until its "
-        "session ends",
-        4,
-    )
-    sys.stderr.flush()
-    os._exit(code)

@@ -5,7 +5,7 @@ broker that must not lead out of an in-sync set.
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -25,6 +25,7 @@ class State:
     version: int
     mtime: int
     rescued: bool = False
+    replicas: tuple[int, ...] = ()
 
 
 RESCUED = "standfast_rescued"  # a key in a partition's state; Kafka's next write drops it
@@ -39,13 +40,18 @@ def states(client: KazooClient, patience: float) -> dict[str, dict[int, State]]:
     names = client.get_children_async("/brokers/topics").get(timeout=patience)
     plans = {name: client.get_async(f"/brokers/topics/{name}") for name in names}
     asked: dict[str, dict[int, Any]] = {}
+    replicas = {}
     for name, plan in plans.items():
-        numbers = sorted(map(int, json.loads(plan.get(timeout=patience)[0])["partitions"]))
+        replicas[name] = json.loads(plan.get(timeout=patience)[0])["partitions"]
+        numbers = sorted(map(int, replicas[name]))
         asked[name] = {
             n: client.get_async(f"/brokers/topics/{name}/partitions/{n}/state") for n in numbers
         }
     return {
-        name: {number: _state(answer, patience) for number, answer in of.items()}
+        name: {
+            number: replace(_state(answer, patience), replicas=tuple(replicas[name][str(number)]))
+            for number, answer in of.items()
+        }
         for name, of in asked.items()
     }
 

@@ -10,12 +10,15 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
 from standfast import clients, supervision
 from standfast.gate import broker
 from standfast.on_disk.copies import CLEAN
+from standfast.quorum.connect import connect
+from standfast.quorum.interface import Seen
 from standfast.servers import registered
 from tests.unit.clock_base import Clock
 from tests.unit.kafka_base import Kafka
@@ -43,8 +46,13 @@ def tree(*in_sync: list[int], alive: tuple[int, ...] = (), **config: str) -> Tre
 # --- what ZooKeeper says ---
 
 
+def look(there: Tree) -> Seen:
+    with patch.object(clients, "zookeeper", lambda *_, **__: Client(there)):
+        return connect("zookeeper", ["a:1"]).partitions(flush=True)
+
+
 def test_a_broker_learns_how_its_copies_stand() -> None:
-    seen = broker.look(Client(tree([1, 2], [2], alive=(2,))), flush=True)
+    seen = look(tree([1, 2], [2], alive=(2,)))
     assert {name: state.isr for name, state in seen.states.items()} == {
         "trades-0": (1, 2),
         "trades-1": (2,),
@@ -56,20 +64,20 @@ def test_a_broker_learns_how_its_copies_stand() -> None:
 
 def test_a_topic_says_itself_how_it_is_kept() -> None:
     config = {"cleanup.policy": "compact,delete", "flush.messages": "10000"}
-    seen = broker.look(Client(tree([1], **config)), flush=True)
+    seen = look(tree([1], **config))
     assert seen.compacted["trades-0"]
     assert not seen.flushed["trades-0"]
 
 
 def test_where_no_broker_ever_started_nothing_is_in_sync() -> None:
-    assert broker.look(Client(Tree({})), flush=True) == broker.Seen()
-    assert broker.look(Client(Tree({"/brokers/topics": None})), True) == broker.Seen()
+    assert look(Tree({})) == Seen()
+    assert look(Tree({"/brokers/topics": None})) == Seen()
 
 
 def test_no_old_answer_is_believed() -> None:
     """A server that lags behind its leader would say who was in sync before."""
     there = tree([1])
-    broker.look(Client(there), flush=True)
+    look(there)
     assert there.asked[0] == "sync /brokers"
 
 
@@ -78,15 +86,15 @@ def test_a_topic_that_goes_while_it_is_read_is_asked_for_again(gone: str) -> Non
     there, looks = tree([1]), []
     there.gone = gone
     with pytest.raises(registered.errors(), match="a topic was deleted while it was read"):
-        broker.look(Client(there), flush=True)
+        look(there)
 
-    def ask() -> broker.Seen:
+    def ask() -> Seen:
         looks.append(len(looks))
         there.gone = gone if len(looks) < 3 else ""
-        return broker.look(Client(there), flush=True)
+        return look(there)
 
     seen = broker._asked(ask, deadline=float("inf"))
-    assert isinstance(seen, broker.Seen)
+    assert isinstance(seen, Seen)
     assert seen.states["trades-0"].isr == (1,), "a damaged broker would start unchecked"
 
 

@@ -12,7 +12,8 @@ import pytest
 from standfast import textfile
 from standfast.errors import UserError
 from standfast.guardian import guardian
-from standfast.guardian.decide import ALONE, BELIEF, Action, Record, Sight, Topic, changed, decide
+from standfast.guardian.decide import ALONE, BELIEF, decide
+from standfast.quorum.interface import Action, Record, Sight, Topic, changed
 
 ME, NOW = 3, 1_700_000_000.0
 OWN = {"min.insync.replicas": "2", "retention.ms": "7"}

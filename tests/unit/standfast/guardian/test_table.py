@@ -8,7 +8,8 @@ from itertools import combinations, product
 
 import pytest
 
-from standfast.guardian.decide import ALONE, Action, Record, Sight, Topic, changed, decide
+from standfast.guardian.decide import ALONE, decide
+from standfast.quorum.interface import Action, Record, Sight, Topic, changed
 
 ME, NOW = 3, 1_700_000_000.0
 WAS = {"a": {"min.insync.replicas": "2"}, "b": {"retention.ms": "7"}, "c": dict[str, str]()}

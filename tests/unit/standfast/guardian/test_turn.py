@@ -18,10 +18,10 @@ import pytest
 from standfast import supervision
 from standfast.ensemble import ensemble
 from standfast.guardian import guardian, log
-from standfast.guardian.decide import ALONE, BELIEF, Action, Record, Sight, Topic
+from standfast.guardian.decide import ALONE, BELIEF
 from standfast.guardian.guardian import EVERY, TOO_LATE, Config, Guardian
-from standfast.guardian.registry import PATIENCE, Unknown
 from standfast.protocol.answer import CORRELATION
+from standfast.quorum.interface import PATIENCE, Action, Record, Sight, Topic, Unknown
 from tests.unit import voters_base
 
 ME, NOW = 3, 1_700_000_000.0
@@ -63,7 +63,9 @@ class Place:
         it = Guardian(Config(ME, (), addresses, 2, self.flush, *paths), None)
         it._met = frozenset({1, 2} if met else ())
         it._ask = lambda brokers: self.answering & brokers  # type: ignore[method-assign]
-        it.registry = SimpleNamespace(look=self._look, whole=self._whole, apply=self._apply)  # type: ignore[assignment]
+        it.quorum = SimpleNamespace(
+            title="it", look=self._look, whole=self._whole, apply=self._apply
+        )  # type: ignore[assignment]
         return it
 
     def _look(self) -> Sight:
@@ -177,7 +179,7 @@ def test_many_topics_are_not_lowered_when_another_came_meanwhile(place: Place) -
         place.registered = frozenset({1, ME})
         return replace(seen, topics=WHOLE)
 
-    it.registry.whole = slow  # type: ignore[method-assign]
+    it.quorum.whole = slow  # type: ignore[method-assign]
     assert it.turn().do == "nothing"
     assert place.applied == []
 
@@ -240,7 +242,7 @@ def test_topics_that_cannot_be_read_for_long_are_worth_a_line(
     def broken(_: Sight) -> Sight:
         raise Unknown("no such node")
 
-    it.registry.whole = broken  # type: ignore[method-assign]
+    it.quorum.whole = broken  # type: ignore[method-assign]
     place.record = RECORD
     it.watch(Turns(place, 40))  # type: ignore[arg-type]
     assert capsys.readouterr().err.count("no such node") == 1

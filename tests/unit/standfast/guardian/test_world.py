@@ -16,9 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from standfast.guardian import guardian
-from standfast.guardian.decide import ALONE, Action
+from standfast.guardian.decide import ALONE
 from standfast.guardian.guardian import Config, Guardian
-from standfast.guardian.registry import RECORD, Unknown
+from standfast.quorum.interface import Action, Unknown
+from standfast.quorum.registry import RECORD, Registry
 from tests.unit.zookeeper_base import Client, Tree
 
 WAS = {"a": {"min.insync.replicas": "2"}, "b": {"retention.ms": "7"}}
@@ -42,11 +43,11 @@ class Host:
         config = Config(
             self.number, (), dict.fromkeys(self.world.hosts, ""), 2, True, *[nowhere] * 4
         )
-        it: Any = Guardian(config, Client(self.world.tree))  # type: ignore[arg-type]
+        it: Any = Guardian(config, Registry(Client(self.world.tree)))  # type: ignore[arg-type]
         it._ask = lambda brokers: brokers.intersection(self.world.on)
         it._show = it._log.take = lambda *_: None
-        apply = it.registry.apply
-        it.registry.apply = lambda action: self.world.applies(self, action, apply)
+        apply = it.quorum.apply
+        it.quorum.apply = lambda action: self.world.applies(self, action, apply)
         self.guardian: Guardian = it
 
 

@@ -12,20 +12,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from standfast.guardian.decide import Action, Record, Sight, Topic, changed
+from standfast.quorum.interface import PATIENCE, Action, Record, Sight, Topic, Unknown, changed
 from standfast.servers import registered
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 RECORD = "/standfast/last-stand"
-PATIENCE = 2.0  # seconds for one answer of ZooKeeper's
 ANY = -1  # whatever version a node has
 CHUNK = 200  # topics in one transaction: far below ZooKeeper's limit of 1 MB
-
-
-class Unknown(Exception):
-    """ZooKeeper could not be read or changed just now. The message is one sentence."""
 
 
 class Registry:
@@ -147,4 +142,4 @@ class Registry:
 
 
 def _words(error: BaseException) -> str:
-    return f"{type(error).__name__} {error}".strip()
+    return str(error) if isinstance(error, Unknown) else f"{type(error).__name__} {error}".strip()

@@ -11,8 +11,9 @@ import pytest
 from kazoo.exceptions import BadVersionError, ConnectionLoss, NoNodeError, RolledBackError
 from kazoo.handlers.threading import KazooTimeoutError
 
-from standfast.guardian.decide import ALONE, Action, Record, Topic
-from standfast.guardian.registry import CHUNK, PATIENCE, RECORD, Registry, Unknown
+from standfast.guardian.decide import ALONE
+from standfast.quorum.interface import PATIENCE, Action, Record, Topic, Unknown
+from standfast.quorum.registry import CHUNK, RECORD, Registry
 
 ME = 3
 SAVED = {"min.insync.replicas": "2", "flush.messages": None}

@@ -1,0 +1,1 @@
+"""The metadata quorum, ZooKeeper or KRaft, behind one interface."""
