@@ -34,13 +34,18 @@ gate-zookeeper:
   after: a minute after the start at most
   by: gate
   do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
+gate-kafka-controller:
+  means: the start gate holds back a KRaft controller whose data are damaged or unformatted, or replaced its data; or a last stand excluded the controller
+  after: a minute after the start at most
+  by: gate
+  do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-clock:
   means: the start gate holds a broker back, because by its host's clock retention would delete records too early
   after: the start
   by: gate
   do: "[set the clock](operations.md#start-gate)"
 ensemble:
-  means: "`standfastctl last-stand` narrowed the ZooKeeper ensemble; the alarm ends when the ensemble matches the inventory again"
+  means: "`standfastctl last-stand` narrowed the quorum; the alarm ends when the quorum matches the inventory again"
   after: at once
   by: the operator's command
   do: "[bring the other machines back](two-in-the-morning.md#5-rejoin-the-others)"

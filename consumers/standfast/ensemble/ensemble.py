@@ -89,6 +89,11 @@ class Places:
         except (OSError, ValueError) as error:
             raise Failure(str(path), str(error)) from error
 
+    def partners(self, number: int) -> frozenset[int]:
+        """The other voters of the record, if it names the voter `number`. Raises Failure."""
+        record = self.record()
+        return frozenset(record.voters if record and number in record.voters else ()) - {number}
+
     def settings(self) -> dict[str, str]:
         """The inventory's settings of this voter. Raises UserError."""
         return read_properties(self.set / PROPERTIES)

@@ -6,6 +6,8 @@
   standfast gate zookeeper   before a voter: damaged data are put aside once the others serve
                              without it; it starts empty, and its leader sends it everything. One
                              that a last stand left out does not start: fab rejoin brings it back
+  standfast gate kafka-controller
+                             the same before a KRaft controller. An unformatted one does not start
 
 Exit codes: 0 it may start; 1 it must not, and why; systemd tries again for ever.
 """
@@ -16,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast.errors import Failure
-from standfast.gate import broker, clock, voter
+from standfast.gate import broker, clock, controller, voter
 from standfast.quorum import connect
 
 if TYPE_CHECKING:
@@ -24,7 +26,9 @@ if TYPE_CHECKING:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    kinds = parser.add_subparsers(dest="kind", required=True, metavar="kafka|zookeeper")
+    kinds = parser.add_subparsers(
+        dest="kind", required=True, metavar="kafka|zookeeper|kafka-controller"
+    )
     kafka = kinds.add_parser("kafka", help="before a broker starts")
     connect.add_voters(kafka)
     kafka.add_argument("--broker-id", required=True, type=int, metavar="N")
@@ -39,7 +43,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--others", required=True, metavar="HOST:PORT,…", help="the other voters"
     )
     zookeeper.add_argument("--id", type=int, metavar="N", help="its number (default: as in myid)")
-    for one in (kafka, zookeeper):
+    kraft = kinds.add_parser("kafka-controller", help="before a KRaft controller starts")
+    kraft.add_argument("--others", required=True, metavar="ID@HOST:PORT,…", help="the other voters")
+    kraft.add_argument("--id", required=True, type=int, metavar="N", help="its node id")
+    for one in (kafka, zookeeper, kraft):
         one.add_argument("--data", required=True, type=Path, metavar="DIR")
         put = "where what is damaged is moved to"
         one.add_argument("--aside", required=True, type=Path, metavar="DIR", help=put)
@@ -53,6 +60,8 @@ def run(args: argparse.Namespace) -> int:
         if args.id is None:  # older unit files pass no --id
             args.id = _written(args.data / "myid")
         return voter.run(args)
+    if args.kind == "kafka-controller":
+        return controller.run(args)
     return 1 if clock.holds(args) else broker.run(args)
 
 

@@ -15,6 +15,7 @@ from standfast.supervision import say, turns
 
 if TYPE_CHECKING:
     import argparse
+    from collections.abc import Callable, Mapping
 
 PATIENCE = 2.0  # seconds for one answer
 QUICK = 1.0  # seconds for an answer that every start waits for: a live voter needs 0.01
@@ -28,13 +29,20 @@ def run(args: argparse.Namespace) -> int:
 
     Returns 0 where the voter may start, else 1: the reason was told.
     """
+    return judge(args, CAUSE, _refusal)
+
+
+def judge(
+    args: argparse.Namespace, cause: str, refusal: Callable[[argparse.Namespace, Path], str]
+) -> int:
+    """Run a voter's gate, and raise the alarm `cause` with its refusal. Returns the exit code."""
     home = args.aside.parent
     try:
-        why = _refusal(args, home)
+        why = refusal(args, home)
     except OSError as error:  # a disk that is full, or fails
         why = f"{error.filename or home}: {error.strerror}"
     if why:
-        held.tell(home, CAUSE, f"voter {args.id} must not start: {why}")
+        held.tell(home, cause, f"voter {args.id} must not start: {why}")
     return 1 if why else 0
 
 
@@ -75,7 +83,22 @@ def _refilled(
 
 
 def _left_out(args: argparse.Namespace, others: list[str]) -> str:
-    """Return why the voter must not start, if a last stand left it out; else "".
+    places = ensemble.Places()
+    partners = places.partners(args.id)
+    return left_out(
+        places, args.id, partners, lambda: ensemble.serving(others, QUICK), args.deadline
+    )
+
+
+def left_out(
+    places: ensemble.Places,
+    number: int,
+    partners: frozenset[int],
+    ask: Callable[[], Mapping[str, frozenset[int]]],
+    deadline: float,
+) -> str:
+    """Return why the voter must not start, if a last stand left it out; else "". `ask` returns the
+    others that serve, each with its voters.
 
     Its data are from before that last stand. With other such voters it would form a second
     ensemble. Voters that take it back already serve with all its partners in the record; the voters
@@ -83,15 +106,10 @@ def _left_out(args: argparse.Namespace, others: list[str]) -> str:
 
     The finding is noted on the disk, since the voter that serves may be away at the next start.
     """
-    places = ensemble.Places()
-    record = places.record()
-    mine = record.voters if record is not None and args.id in record.voters else ()
-    partners = {voter for voter in mine if voter != args.id}
     where = "another"
-    for _ in turns(min(args.deadline, LEFT_OUT), EVERY):
-        serving = ensemble.serving(others, QUICK)
-        without = {at: of for at, of in serving.items()
-                   if args.id not in of and (not partners or partners - of)}  # fmt: skip
+    for _ in turns(min(deadline, LEFT_OUT), EVERY):
+        without = {at: of for at, of in ask().items()
+                   if number not in of and (not partners or partners - of)}  # fmt: skip
         if without:
             where, members = next(iter(without.items()))
             where += f" (voters {' '.join(map(str, sorted(members)))})"

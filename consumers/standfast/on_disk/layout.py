@@ -7,6 +7,7 @@ RUN = Path("/run/standfast")
 DATA = Path("/var/lib/kafka/data")
 ZOOKEEPER = Path("/var/lib/zookeeper")
 CONTROLLER = Path("/var/lib/kafka-controller")
+CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this
 UNITS = Path("/etc/systemd/system")
 ALERTS = Path("/var/lib/standfast/alert/state.json")  # what the alert service knows
 ROLLS = Path("/var/lib/standfast/roll.jsonl")  # the journal of rolls

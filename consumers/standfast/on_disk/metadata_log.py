@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from standfast import textfile
 from standfast.on_disk import small_files
+from standfast.on_disk.aside import put_aside
 from standfast.on_disk.segments import CHECKED_FROM, Batch, Damaged, batches, segments
 
 if TYPE_CHECKING:
@@ -126,6 +127,15 @@ def begin(data: Path, epoch: int = 0, leader: int = -1) -> None:
     write_vote(data / FOLDER, epoch, leader)
     textfile.write(data / FOLDER / f"{0:020}.log", "")  # last: without it the gate holds the voter
     textfile.sync_folder(data)
+
+
+def put_log_aside(data: Path, aside: Path, name: str) -> Path | None:
+    """Move a controller's log and bootstrap records away, as `put_aside` does. Returns where to, or
+    None if it had neither. Raises OSError.
+    """
+    there = [path for path in (data / FOLDER, data / BOOTSTRAP) if path.exists()]
+    moved = [put_aside(path, aside, name) for path in there]
+    return moved[0] if moved else None
 
 
 def note_held(data: Path, offset: int) -> None:
