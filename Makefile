@@ -73,14 +73,20 @@ demo: .venv/.whole ## bring the lab up, deploy, stream, break things, show that 
 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
+KRAFT := INVENTORY=inventory/lab-kraft.yml
 
 # Six hosts would install the same Java for a minute: the hardened one and the database's do it for all.
 # The servers' tests wait a lot, and take longest: lint and unit tests fill their gaps.
-test: setup ## everything: lint, unit tests, and the real thing on a new lab
+# KRaft's lab repeats only what depends on the mode: the deploy, the ladder and verify.
+test: setup ## everything: lint, unit tests, and the real thing on a new lab of each mode
+	@$(KRAFT) $(VENV)python -m standfastctl.lab down
 	@$(VENV)python -m standfastctl.lab down
 	@$(MAKE) --no-print-directory -j --output-sync servers lab-alone lint unit BARE="kafka2 db1" BESIDE="nice -n 5"
 	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 	@$(VENV)python -m standfastctl.lab down
+	@$(KRAFT) $(VENV)python -m standfastctl.lab up --bare
+	@$(KRAFT) $(LAB_TESTS) -m "not drill" tests/drills/test_ladder.py
+	@$(KRAFT) $(VENV)python -m standfastctl.lab down
 
 lab-alone: lab-up
 	@$(LAB_TESTS) --session-timeout 900 tests/lab/test_lab_faults.py
@@ -99,17 +105,20 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 servers: names build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
 	@$(LAB_TESTS) --session-timeout 900 -n 4 --dist loadfile -m "not drill" tests/servers
 
-check: setup ## one test file on the lab that is there: T=tests/lab/test_faults.py, or T="… -k kill_9"
-	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/lab/test_faults.py))
+check: setup ## one test file on the lab that is there: T=tests/drills/test_faults.py, or T="… -k kill_9"
+	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/drills/test_faults.py))
 
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
 	@$(VENV)python -m standfastctl.drills.push
 
 # Hypothesis looks for new cases here; above it tries the same ones each time.
-test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the lab that is there
+# On another lab than the default, `make test` leaves out the unmarked tests too.
+test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the lab of INVENTORY
 	@sh setup.sh kcat
 	@$(VENV)pytest -q -n 4 --timeout 600 -m hypothesis tests/unit
-	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers tests/lab tests/drills --ignore tests/servers/monitoring
+	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers --ignore tests/servers/monitoring
+	@$(VENV)pytest --timeout 1800 --durations 15 $(if $(filter inventory/lab.yml,$(INVENTORY)),-m drill) \
+	  tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
 	@$(VENV)python -m standfastctl.drills.quiet
@@ -150,7 +159,7 @@ bench: bench-deploy bench-failover bench-intake bench-spool bench-store bench-me
 bench-deploy: setup dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
 	@$(VENV)python -m bench.deploy $(WITH)
 
-bench-failover: setup dist ## each rung 20 times, with TLS and without, against Kafka's defaults; WITH="--before COMMIT"
+bench-failover: setup dist ## each rung 20 times: ZooKeeper, KRaft, no TLS, Kafka's defaults; WITH=--help
 	@$(VENV)python -m bench.failover $(WITH)
 
 bench-growth: setup dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"

@@ -55,7 +55,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if name == "up":
             command.add_argument("--suite", help=f"{' or '.join(SUITES)} (default: $SUITE)")
             others = "only these hosts begin bare; the others have Java and Python (default: all)"
-            command.add_argument("--bare", nargs="+", default=(), metavar="HOST", help=others)
+            command.add_argument("--bare", nargs="*", metavar="HOST", help=others)
         elif name in ("save", "restore"):
             command.add_argument("name", nargs="?", default="deployed", help="default: deployed")
         elif name == "status":

@@ -54,17 +54,17 @@ class Lab:
 
     # --- the whole lab ---
 
-    def up(self, suite: str | None = None, bare: Sequence[str] = ()) -> None:
+    def up(self, suite: str | None = None, bare: Sequence[str] | None = None) -> None:
         """Bring every host up, bare if it is new; hosts that run are left alone.
 
         `suite` is one of image.SUITES (default: $SUITE, then what the hosts are, then the first).
-        Where `bare` names hosts, the other new ones begin with Java and Python installed.
+        Given `bare`, the new hosts that it does not name begin with Java and Python installed.
         """
         require.everything(self.plan)
         wanted = suite or os.environ.get("SUITE")
         if wanted not in (None, *image.SUITES):
             raise Usage("SUITE", f"must be {' or '.join(image.SUITES)}, is {wanted!r}")
-        kept_bare = [self.plan.machine(name) for name in bare] or self.plan.machines
+        kept_bare = self.plan.machines if bare is None else [*map(self.plan.machine, bare)]
         with self._alone():
             self._own_folder()
             base = self._base(wanted)

@@ -14,6 +14,7 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.ground import Entry, Ground
 from standfastctl.drills.outside import outside
+from standfastctl.drills.result import Result
 from standfastctl.drills.stream import Stream
 from standfastctl.lab.machine import Lab, enter
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
@@ -52,7 +53,12 @@ def loaded(
             it.in_sync()
 
 
-def nothing_is_lost(ground: Ground) -> None:
+def other_heap(cluster: Cluster) -> dict[str, str]:
+    """For `inventory_with`: a change for which every voter restarts."""
+    return {f"{cluster.quorum.service.removeprefix('kafka-')}__heap": "144M"}
+
+
+def nothing_is_lost(ground: Ground) -> Result:
     """The load ends; each acknowledged record is in every sink once, and every fault was healed."""
     stream = ground.stream
     stream.caught_up()
@@ -60,6 +66,7 @@ def nothing_is_lost(ground: Ground) -> None:
     result = stream.result()
     assert result.good, result.problems()
     assert not [entry for entry in ground.entries if entry.error]
+    return result
 
 
 @pytest.fixture
@@ -68,7 +75,7 @@ def ground(cluster: Cluster, lab: Lab, deployed: object, tmp_path: Path) -> Iter
         yield it
 
 
-def anew(cluster: Cluster, inventory: Path, bare: Sequence[str] = ()) -> None:
+def anew(cluster: Cluster, inventory: Path, bare: Sequence[str] | None = None) -> None:
     """The lab with hosts that nothing was ever deployed on, as an inventory has them. `bare` is
     that of Lab.up.
     """

@@ -50,7 +50,7 @@ from tests.drills.conftest import loaded
 from tests.drills.own_topic import delete, fill, topic
 from tests.lab.conftest import Figure
 
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 LETTERS = "trades.dead-letter"

@@ -66,6 +66,7 @@ MOST = 5  # half-open connections to a port: of ten that did not log in sshd dro
 ANSWER = 15.0  # seconds for an answer of Kafka's
 
 pytestmark = [
+    pytest.mark.metadata("zookeeper"),
     pytest.mark.drill,
     pytest.mark.usefixtures("deployed"),
     pytest.mark.filterwarnings("ignore:ssl.TLSVersion"),  # that it is old is why it is tried

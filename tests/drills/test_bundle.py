@@ -11,7 +11,7 @@ from standfastctl.archives.stamp import CACHE
 from standfastctl.drills.outside import outside
 from tests.unit.wheel_base import ROOT
 
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 PAGE = (ROOT / "docs/offline.md").read_text()
 _, FIRST, UPDATE = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 # No program of Standfast's on the hosts has it.

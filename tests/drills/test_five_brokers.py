@@ -24,7 +24,7 @@ from tests.lab.test_status import until
 
 BROKERS = 5
 PAIRS = list(combinations(range(BROKERS), 2))
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 
 
 @pytest.fixture(scope="module")

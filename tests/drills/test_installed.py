@@ -20,7 +20,7 @@ from standfastctl.drills.outside import outside
 from tests.drills.conftest import anew
 from tests.unit.wheel_base import ROOT, copy_checkout
 
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 PAGE = (ROOT / "docs/getting-started.md").read_text()
 INSTALL, INIT, *STEPS = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 INHERITED = re.compile(r"(?i)PIP_.*|SSL_CERT_.*|.*_CA_BUNDLE|.*_PROXY|STANDFAST_MAVEN_.*|LANG")

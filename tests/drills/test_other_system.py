@@ -30,7 +30,7 @@ from tests.drills.test_replace import LONGEST, replaced
 from tests.drills.test_roll import RESTARTS, servers, staged, went_well
 from tests.lab.conftest import Figure, inventory_with
 
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 OTHER, PRODUCER, DEBIAN = "kafka2", "app1", "kafka3"
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.drills.fab import fab
+from standfastctl.drills.faults.damage import DELETE
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
@@ -103,9 +104,10 @@ def test_the_voters_lose_their_data(kept, it):
     """All of them, or all but the last."""
     names = list(it.cluster.voters)
     names = names[: len(names) - kept]
-    connect.each(names, lambda name: it.run(name, "systemctl stop zookeeper", 90))
+    voter = it.cluster.quorum.service
+    connect.each(names, lambda name: it.run(name, f"systemctl stop {voter}", 90))
     for name in names:
-        it.run(name, "rm -rf /var/lib/zookeeper/*/version-2 && systemctl start zookeeper", 90)
+        it.run(name, f"{DELETE[voter, voter]}; systemctl start --no-block {voter}", 90)
     assert (
         advised(it)
         .steps[0]

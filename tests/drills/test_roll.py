@@ -26,6 +26,7 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
+from tests.drills.conftest import other_heap
 from tests.lab.conftest import Figure, inventory_with, made_live, processes
 from tests.lab.test_deploy import links
 
@@ -34,7 +35,10 @@ LITTLE, MUCH = 200.0, 500.0  # records a second
 RESTARTS = {"queued.max.requests": "600"}  # Kafka reads it at its start
 # Classes that are not there: a broker, or a voter, ends while it starts.
 NO_BROKER_STARTS = {"metric.reporters": "org.example.Missing"}
-NO_VOTER_STARTS = {"metricsProvider.className": "org.example.Missing"}
+NO_VOTER_STARTS = {
+    "zookeeper": {"zookeeper__settings": {"metricsProvider.className": "org.example.Missing"}},
+    "kraft": {"controller__settings": NO_BROKER_STARTS},
+}
 # It starts, and hardly anybody can connect to it.
 NEVER_REJOINS = {"max.connections.per.ip": "1"}
 
@@ -103,19 +107,14 @@ def _rolled(cluster: Cluster, changed: Path, stream: Stream, *services: str) -> 
     return done
 
 
-def test_a_good_change_is_rolled_over_every_host_and_a_bad_one_stopped_at_the_first(
+def test_a_change_is_rolled_over_every_broker(
     cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
-    """No record is lost by either. The good one restarts every broker, the bad one a voter, twice:
-    the drills roll a good change of the voters, and a bad one of the brokers.
-    """
-    changed = inventory_with(
-        cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__settings=NO_VOTER_STARTS
-    )
+    """No record is lost by it. The drills roll a change of the voters, and bad changes."""
+    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
     with flowing(cluster, "roll", LITTLE, thin=True) as stream:
         done = _rolled(cluster, changed, stream, "kafka")["kafka"]
         figure("roll of kafka: the whole", done.seconds, WHOLE)
-        _put_back(cluster, changed, "zookeeper", figure)
 
 
 def _put_back(cluster: Cluster, never: Path, service: str, figure: Figure) -> None:
@@ -140,7 +139,7 @@ def servers(cluster: Cluster) -> dict[str, dict[str, Unit]]:
     """The processes that hold data. A consumer may end by itself when its coordinator dies under
     its return (Kafka fences it as if it were another), and be started again.
     """
-    held = ("kafka.service", "zookeeper.service")
+    held = ("kafka.service", cluster.quorum.unit)
     return {
         host: {name: unit for name, unit in units.items() if name in held}
         for host, units in processes(cluster).items()
@@ -157,6 +156,16 @@ def live(found: dict[str, str | OSError], service: str) -> dict[str, list[str]]:
 
 
 @pytest.mark.drill
+def test_a_change_with_which_no_voter_starts_is_stopped_at_the_first(
+    cluster: Cluster, own: None, tmp_path: Path, figure: Figure
+) -> None:
+    never = inventory_with(cluster, tmp_path, **NO_VOTER_STARTS[cluster.metadata])
+    with flowing(cluster, "roll-never", LITTLE, thin=True):
+        staged(never)
+        _put_back(cluster, never, cluster.quorum.service, figure)
+
+
+@pytest.mark.drill
 def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
 ) -> None:
@@ -170,21 +179,22 @@ def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
 def test_a_fast_stream_is_not_held_up_by_a_roll(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
 ) -> None:
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__heap="97M")
+    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
     with flowing(cluster, "roll-fast", 4 * MUCH) as stream:
-        _rolled(cluster, changed, stream, "kafka", "zookeeper")
+        _rolled(cluster, changed, stream, "kafka", cluster.quorum.service)
         for fault in stream.faults:
             figure(f"{fault.name}: acknowledgements paused", fault.acknowledged.worst, PAUSE)
 
 
 @pytest.mark.drill
+@pytest.mark.metadata("zookeeper")
 def test_a_roll_goes_on_though_brokers_and_its_controller_die(
     cluster: Cluster, own: None, tmp_path: Path
 ) -> None:
     """Kafka's controller is killed while another broker restarts; then the roll itself; a second
     one that begins meanwhile is refused.
     """
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__heap="97M")
+    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
     with flowing(cluster, "roll-faults", LITTLE) as stream:
         staged(changed)
         controller = stream.seen.controller()

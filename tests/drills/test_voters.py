@@ -30,7 +30,7 @@ SPARE = "witness3"  # the inventory's database: a machine that nothing was ever 
 RATE = 200.0  # records a second
 PAUSE = 2.0  # seconds: the target
 KILLS = 4
-pytestmark = pytest.mark.drill
+pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
 
 
 @pytest.fixture(scope="module")

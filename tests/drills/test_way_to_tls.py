@@ -21,7 +21,11 @@ from tests.lab.conftest import Figure, inventory_with
 from tests.lab.test_verify import verify
 
 LONGEST = 3600.0  # seconds for all stages, on a machine with much else to do
-pytestmark = [pytest.mark.drill, pytest.mark.timeout(2 * LONGEST)]
+pytestmark = [
+    pytest.mark.metadata("zookeeper"),
+    pytest.mark.drill,
+    pytest.mark.timeout(2 * LONGEST),
+]
 
 
 @pytest.fixture

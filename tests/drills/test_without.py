@@ -10,6 +10,7 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.fab import fab, roll
 from standfastctl.lab.machine import Lab
+from tests.drills.conftest import other_heap
 from tests.drills.test_roll import LITTLE, RESTARTS, flowing, staged, went_well
 from tests.lab.conftest import inventory_with, made_live
 
@@ -20,7 +21,8 @@ def test_a_change_goes_on_without_a_dead_machine_and_reaches_it_when_it_is_back(
     cluster: Cluster, lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made_live(cluster)
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, zookeeper__heap="97M")
+    voter = cluster.quorum.service
+    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
     away = list(cluster.hosts)[1]
     others = [name for name in cluster.voters if name != away]
     with flowing(cluster, "without", LITTLE) as stream:
@@ -34,12 +36,12 @@ def test_a_change_goes_on_without_a_dead_machine_and_reaches_it_when_it_is_back(
                 done = roll(changed)
             assert done.code == 1, done.text
             assert "has to wait: partitions would have fewer copies" in " ".join(done.text.split())
-            assert [n for n in others if f"zookeeper on {n}: healthy" not in done.text] == []
+            assert [n for n in others if f"{voter} on {n}: healthy" not in done.text] == []
             assert "kafka on " not in done.text.partition(" to do, ")[2].partition("done: ")[0]
         finally:
             lab.boot(away)
         stream.whole()
-        assert f"zookeeper on {away}" in fab(changed, "status").text
+        assert f"{voter} on {away}" in fab(changed, "status").text
         staged(changed)
-        assert f"zookeeper on {away}: healthy" in went_well(roll(changed)).text
+        assert f"{voter} on {away}: healthy" in went_well(roll(changed)).text
     assert "nothing to roll" in went_well(roll(changed)).text

@@ -221,7 +221,7 @@ NOT_HERE = {
     "clock jumps under a running process": "the hosts of a lab share this machine's clock, which "
     "cannot be set; what a start makes of a wrong one is drilled (clock behind)",
     "a wholly emptied disk, with KRaft": "no start formats a disk, so an operator must act; the "
-    "faults that delete a server's data leave its meta.properties",
+    "faults that delete a broker's data leave its meta.properties",
     "slow links": "this kernel has no netem",
 }
 

@@ -98,21 +98,21 @@ KINDS = {
     "bit flipped in a controller's snapshot": Harm(CONTROLLER, "checkpoint", CONTROLLER),
     "bit flipped in a controller's quorum-state": Harm(CONTROLLER, "quorum-state", CONTROLLER),
     "Kafka's logs and checkpoints deleted": Harm("kafka", "", CONTROLLER),
-    "a controller's log deleted": Harm(CONTROLLER, "", CONTROLLER),
+    "a controller's files deleted": Harm(CONTROLLER, "", CONTROLLER),
 }
 SECTORS = {
     "bad sector under the active segment": Harm("kafka", "active"),
     "bad sector under ZooKeeper's log": Harm("zookeeper", "zookeeper", "zookeeper"),
     "bad sector under a controller's log": Harm(CONTROLLER, "metadata", CONTROLLER),
 }
-# What deletes a server's data, by the voters' service and the server's. With KRaft meta.properties
-# stays: no start formats a disk, so a server without that file waits for an operator.
+# What deletes a server's data, by the voters' service and the server's. A KRaft broker keeps its
+# meta.properties: no start formats a disk, so without that file it waits for an operator.
 ALL_BUT_META = "-mindepth 1 -maxdepth 1 ! -name meta.properties -exec rm -rf {} +"
 DELETE = {
     ("zookeeper", "kafka"): f"rm -rf {DATA}/*; sync -f {KAFKA}",
     ("zookeeper", "zookeeper"): f"rm -rf {ZOOKEEPER}/*/version-2; sync -f {ZOOKEEPER}",
     (CONTROLLER, "kafka"): f"find {DATA} {ALL_BUT_META}; sync -f {DATA}",
-    (CONTROLLER, CONTROLLER): f"find {METADATA} {ALL_BUT_META}; sync -f {METADATA}",
+    (CONTROLLER, CONTROLLER): f"rm -rf {METADATA}/*; sync -f {METADATA}",
 }
 EVERY_SEGMENT = f"install -o kafka /dev/null {KAFKA}/check-every-segment; sync"
 POWER = " and the power cut on all three"

@@ -38,7 +38,8 @@ LINE, SECOND = "#2f81c7", "#c77d2f"
 COLOURS = {
     "process": "#9aa0a6", "machine": "#d9a400", "second machine": "#e06c00",
     "two machines": "#e06c00", "all machines": "#d02f2f", "all but one": "#d02f2f",
-    "network": "#7d55c7", "data": "#b0307a", "disk": "#2f9a6b", "sink": "#4c9a9a", "memory": "#8a6d3b",
+    "network": "#7d55c7", "data": "#b0307a", "disk": "#2f9a6b", "sink": "#4c9a9a",
+    "memory": "#8a6d3b",
 }  # fmt: skip
 
 

@@ -1,7 +1,7 @@
 """Every kind of process killed on every host, failing again and again, and hung: under one load.
 
 One stream goes through all of it, in the order of this file; at the end every acknowledged record
-is looked for in every sink. Whole machines die in tests/drills.
+is looked for in every sink. Whole machines die in test_ladder.py.
 """
 
 from __future__ import annotations
@@ -112,13 +112,13 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def test_a_brokers_kill_9_is_over_before_its_session_ends(
     cluster: Cluster, stream: Stream, place: int, figure: Figure
 ) -> None:
-    """The controller's first, then the others'. What was still registered was taken out by the
-    host itself: nobody waited for the session.
+    """That on the controller's machine first, then the others'. What was still registered was
+    taken out by the host itself: nobody waited for the session.
     """
-    for _ in range(3):  # on a machine that stands still for seconds ZooKeeper may not hear of it
+    for _ in range(3):  # on a machine that stands still for seconds the voters may not hear of it
         was = stream.seen.controller()
         any_host = sorted(cluster.hosts, key=lambda host: host != was)[place]
-        expected = f"deregistered broker {cluster.hosts[any_host].broker_id}"
+        expected = f"registered broker {cluster.hosts[any_host].broker_id}"
         with starts_cheaper(cluster, any_host, "kafka"):
             fault = kill(stream, {any_host: "kafka.service"})
         said = hosts.journal(cluster, any_host, "kafka", fault.at)
@@ -130,6 +130,7 @@ def test_a_brokers_kill_9_is_over_before_its_session_ends(
     figure(f"{fault.name}{controller}: acknowledgements paused", fault.acknowledged.worst, BROKER)
 
 
+@pytest.mark.metadata("zookeeper")
 def test_a_zookeepers_kill_9_ends_no_brokers_session(
     cluster: Cluster, stream: Stream, voters: list[str], figure: Figure
 ) -> None:
@@ -179,19 +180,20 @@ def test_a_consumer_goes_on_after_kill_9_before_its_session_ends(
 
 
 def apart(cluster: Cluster, stream: Stream) -> dict[str, str]:
-    """A broker, a ZooKeeper and a collector, each on a machine of its own; the controller is none
+    """A broker, a voter and a collector, each on a machine of its own; the controller is none
     of them.
     """
     controller = stream.seen.controller()
     broker, collecting, *_ = [host for host in cluster.hosts if host != controller]
-    voter = next(iter(cluster.witnesses or [controller or ""]))
+    voter = next(iter(cluster.witnesses or [controller]))
     return {
         broker: "kafka.service",
-        voter: "zookeeper.service",
+        voter: cluster.quorum.unit,
         collecting: "consumer-collector.service",
     }
 
 
+@pytest.mark.drill
 def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever(
     cluster: Cluster, stream: Stream, figure: Figure
 ) -> None:
@@ -227,7 +229,7 @@ def test_a_process_that_hangs_and_then_fails_again_and_again_is_started_for_ever
         connect.run(cluster, host, sh(f"rm -f {drop_in}", "systemctl daemon-reload"))
         connect.run(cluster, host, sh(f"systemctl kill --signal=CONT {name} || true"))
 
-    with stream.fault("a broker, a ZooKeeper and a collector hang, and fail again and again"):
+    with stream.fault("a broker, a voter and a collector hang, and fail again and again"):
         try:
             everywhere(victims, doomed)
             took = everywhere(victims, ill)
@@ -270,6 +272,7 @@ def test_a_feed_that_was_killed_resumes(cluster: Cluster, stream: Stream) -> Non
     assert stream.acknowledged > before
 
 
+@pytest.mark.drill
 def test_a_sink_that_is_down_is_waited_for(cluster: Cluster, stream: Stream) -> None:
     found = [
         name
