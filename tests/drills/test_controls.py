@@ -18,17 +18,22 @@ from confluent_kafka import TopicPartition
 from standfast import clients
 from standfast.audit.union import FeedTotal, Verdict
 from standfast.feed.ledger import read_ledger
+from standfast.kraft.controllers import Controllers
 from standfast.ranges import Ranges
 from standfastctl import connect
+from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.model import Cluster
+from standfastctl.drills.faults.blackouts import held, last_in_sync, release
+from standfastctl.drills.ground import DROPIN, Entry, Ground
 from standfastctl.drills.judge.log import in_log
 from standfastctl.drills.outside import outside
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.own_topic import RATE, judged, send, topic, whole
+from tests.drills.own_topic import RATE, judged, lost, send, topic, whole
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+TEMPTED = 10.0  # seconds in which a guardian could elect
 
 
 def test_a_machines_death_with_one_replica_is_caught_losing_records(
@@ -48,6 +53,73 @@ def test_a_machines_death_with_one_replica_is_caught_losing_records(
         finally:
             whole(cluster, lab, stream, tmp_path)
         assert verdict.missing, f"{host} died with the only copy, and nothing is missing"
+
+
+@contextmanager
+def written(cluster: Cluster, lab: Lab, folder: Path) -> Iterator[Ground]:
+    """A topic with safe settings and acknowledged records; afterwards the lab is whole."""
+    safe = {"min_insync_replicas": "2", "flush_messages": "1"}
+    with topic(cluster, "control-election", 3, **safe) as name:
+        stream = send(cluster, folder, name, 300)
+        try:
+            yield Ground(cluster, lab, stream, folder / "faults.jsonl", print)
+        finally:
+            whole(cluster, lab, stream, folder)
+
+
+def leaders(it: Ground) -> set[int]:
+    """The brokers that lead the partitions of the stream's topic; -1 for none."""
+    found = it.voters.registered().isr
+    return {of["leader"] for name, of in found.items() if name.startswith(f"{it.stream.topic}/")}
+
+
+@pytest.mark.metadata("kraft")
+def test_without_its_gate_an_emptied_replica_leads_and_is_caught_erasing_the_log(
+    cluster: Cluster, lab: Lab, tmp_path: Path
+) -> None:
+    folder = "/run/systemd/system/kafka.service.d"
+    ungated = f"mkdir -p {folder} && printf '[Service]\\nExecStartPre=\\n' > {folder}/{DROPIN}"
+    with written(cluster, lab, tmp_path) as it:
+        name = it.stream.topic
+        with held(it, list(cluster.hosts), Entry("control", "data", [])):
+            host = last_in_sync(it, name)
+            it.run(host, f"rm -r {DATA}/{name}-[0-9]*/ && {ungated}")
+            release(it, [host])
+            emptied = {cluster.hosts[host].broker_id}
+            wait_until(lambda: leaders(it) == emptied, LONG, f"{host} to lead")
+            release(it, [other for other in cluster.hosts if other != host])
+        it.in_sync()
+        gone = lost(name, it.stream)
+        it.heal()
+        it.run(host, "systemctl restart kafka", LONG)  # as its own unit starts it
+        assert gone, f"{host} led with empty replicas, and nothing is lost"
+
+
+@pytest.mark.metadata("kraft")
+def test_no_guardian_elects_a_stale_replica_and_an_unclean_election_is_caught_losing_records(
+    cluster: Cluster, lab: Lab, tmp_path: Path
+) -> None:
+    """One host misses records. Then the others lose power, and it returns alone."""
+    if not cluster.witnesses:
+        pytest.skip("one host alone has no quorum")
+    stale, *others = cluster.hosts
+    broker = cluster.hosts[stale].broker_id
+    with written(cluster, lab, tmp_path) as it:
+        it.cut(stale)
+        it.stream.start(resume=True)
+        wait_until(lambda: leaders(it).isdisjoint({broker, -1}), LONG, "the others to lead")
+        it.flows()
+        assert it.stream.stop()
+        it.cut(*others)
+        it.boot([stale], wait=False)
+        wait_until(lambda: it.voters.registered().brokers == [broker], LONG, f"{stale} alone")
+        time.sleep(TEMPTED)
+        assert leaders(it) == {-1}, "a replica that lacks acknowledged records was elected"
+        with Controllers(list(cluster.controllers.values())) as controllers:
+            controllers.elect([(it.stream.topic, n) for n in range(3)], True, 10)
+        it.boot(others, wait=False)
+        it.in_sync()
+        assert lost(it.stream.topic, it.stream), "the stale replica led, and nothing is lost"
 
 
 @contextmanager

@@ -1,13 +1,14 @@
 """Each rung of the ladder once, under one load: what `make drills` does two hundred times.
 
-The tests go on from each other, in the order of this file.
+The tests go on from each other, in the order of this file. `make test` runs them on a lab of
+each mode.
 """
 
 from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from pathlib import Path
 
@@ -15,19 +16,24 @@ import pytest
 
 from standfast.feed.ledger import read_ledger
 from standfastctl import connect
+from standfastctl.cluster.files.layout import CONTROLLER, DATA, KAFKA
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import faults
+from standfastctl.drills import faults, hosts
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab
+from standfastctl.drills.faults.blackouts import LAST
 from standfastctl.drills.faults.damage import FLIP
 from standfastctl.drills.faults.machines import blackout
 from standfastctl.drills.ground import Entry, Ground
-from standfastctl.drills.judge import ladder
+from standfastctl.drills.judge import checker, copies, evidence, ladder, readback
 from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.judge.recorder import Recorder
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.spool import judge
 from standfastctl.drills.spool.last_step import LastStep
 from standfastctl.drills.spool.remote import producer_of
+from standfastctl.drills.wait import LONG, now, wait_until
+from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
 from tests.drills.conftest import loaded, nothing_is_lost, said
 from tests.drills.own_topic import judged, lost, send, topic
@@ -41,6 +47,12 @@ STATES = {
     "machine": ("degraded", ""),
     "second machine": ("last stand", "takes all writes alone"),
 }
+kraft = pytest.mark.metadata("kraft")
+
+
+def once(test: Callable[..., None]) -> Callable[..., None]:
+    """Mark a test that `make test` runs with ZooKeeper, and leaves to the drills with KRaft."""
+    return test if connect.cluster().metadata == "zookeeper" else pytest.mark.drill(test)
 
 
 @pytest.fixture(scope="module")
@@ -71,7 +83,10 @@ def ground(
                 assert "last stand" in refused.text
 
     with loaded(cluster, lab, tmp_path_factory.mktemp("ladder"), asked) as it:
+        recorder = Recorder(cluster, it.stream.folder / "observed.jsonl")
+        recorder.start()
         yield it
+        recorder.stop()
 
 
 @pytest.fixture(scope="module")
@@ -84,10 +99,69 @@ def last_step(ground: Ground) -> Iterator[LastStep | None]:
         step.end()
 
 
+@kraft
+def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
+    host = next(iter(ground.cluster.hosts))
+    ground.stream.calm(10)
+    faults.strike(ground, Planned("kill -9 of kafka", (host,), "kafka"))
+    said = hosts.journal(ground.cluster, host, "kafka", ground.entries[-1].at)
+    assert f"registered broker {ground.cluster.hosts[host].broker_id}" in said, said[-3000:]
+
+
+@kraft
+def test_a_broker_that_runs_unregistered_is_restarted(ground: Ground) -> None:
+    faults.strike(ground, Planned("live broker unregistered", tuple(ground.cluster.hosts)[-1:]))
+
+
+@kraft
+def test_the_active_controller_does_not_vote_with_a_damaged_log(ground: Ground) -> None:
+    """Kafka would cut the log short at the damage, and vote with the rest."""
+    host = ground.voters.serve()
+    faults.strike(ground, Planned("bit flipped in a controller's log", (host,)))
+    assert ".log" in ground.run(host, f"ls -R {CONTROLLER}/damaged")
+
+
 def test_one_machine_dies_and_a_second_and_the_power_of_the_lone_survivor(ground: Ground) -> None:
     """The controller first. Then all are switched on again."""
-    hosts = tuple(ground.cluster.hosts)
-    faults.strike(ground, Planned("power cuts of all in turn", hosts, aim="controller", gap=6.0))
+    order = tuple(ground.cluster.hosts)
+    faults.strike(ground, Planned("power cuts of all in turn", order, aim="controller", gap=6.0))
+    assert "controller" in ground.entries[-4].aimed
+
+
+@kraft
+def test_after_a_power_cut_the_emptied_replica_that_kafka_would_elect_does_not_lead(
+    ground: Ground,
+) -> None:
+    """It is the last in every ISR, and starts first. test_controls.py takes its gate away."""
+    kind = "power cut on all with one replica emptied"
+    faults.strike(ground, Planned(kind, tuple(ground.cluster.hosts)[:1], aim=LAST))
+    assert lost(ground.stream.topic, ground.stream) == []
+
+
+@kraft
+def test_after_a_power_cut_two_hosts_take_writes_while_the_last_in_sync_stays_dead(
+    ground: Ground,
+) -> None:
+    kind = "power cut on all with one host staying dead"
+    faults.strike(ground, Planned(kind, tuple(ground.cluster.hosts)[:1], aim=LAST))
+
+
+@kraft
+@pytest.mark.drill
+def test_a_wholly_emptied_disk_waits_for_an_operator_and_status_says_what_to_do(
+    ground: Ground,
+) -> None:
+    """No start formats a disk: it may only have failed to mount."""
+    cluster, host = ground.cluster, next(iter(ground.cluster.hosts))
+    ground.run(host, f"systemctl stop kafka; find {DATA} -mindepth 1 -delete; sync -f {KAFKA}", 90)
+    at = now()
+    ground.run(host, "systemctl start --no-block kafka")
+    wait_until(
+        lambda: "must not start" in hosts.journal(cluster, host, "kafka", at), LONG, "the gate"
+    )
+    ground.flows()
+    assert "meta.properties" not in ground.run(host, f"ls {DATA}")
+    Operator(cluster, ground.lab, (), print).restore()
 
 
 @pytest.mark.drill
@@ -96,10 +170,11 @@ def test_two_machines_die_at_once(ground: Ground) -> None:
     ground.stream.whole()  # Kafka lets the preferred replicas lead again by itself
 
 
+@once
 def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_rolled(
     ground: Ground, last_step: LastStep | None, tmp_path: Path
 ) -> None:
-    """Each host has a damaged copy of another partition, the first a damaged ZooKeeper log too.
+    """Each host has a damaged copy of another partition, the first a damaged voter's log too.
 
     Beside the load two topics that differ in one setting: what is not flushed must be lost, or
     this cuts nothing; and the judge must see it. While the hosts are down, the producer loses
@@ -129,7 +204,8 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
         flip = f"python3 -c {shlex.quote(FLIP)}"
         for number, host in enumerate(cluster.hosts):
             ground.run(host, f"{flip} active {ground.stream.topic} {number}")
-        ground.run(next(iter(cluster.hosts)), f"{flip} zookeeper -")
+        log = {"zookeeper": "zookeeper", "kraft": "metadata"}[cluster.metadata]
+        ground.run(next(iter(cluster.hosts)), f"{flip} {log} -")
         streams = [send(cluster, tmp_path / name, name, 300) for name in (kept, careless)]
         blackout(ground, meanwhile)
         ledgers = [read_ledger(stream.ledger) for stream in streams]
@@ -153,6 +229,7 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
     assert deploy(cluster.path).code == 0
 
 
+@once
 def test_what_was_spooled_with_all_hosts_down_is_in_every_sink_and_the_control_lost_records(
     last_step: LastStep | None,
 ) -> None:
@@ -163,6 +240,7 @@ def test_what_was_spooled_with_all_hosts_down_is_in_every_sink_and_the_control_l
     assert outcome.problems() == []
 
 
+@once
 def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:
     since = datetime.fromtimestamp(ground.entries[0].at // 1000).isoformat()
     done = fab(ground.cluster.path, "timeline", f"--since={since}")
@@ -173,7 +251,21 @@ def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:
 
 
 def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figure) -> None:
-    nothing_is_lost(ground)
+    """By the judge of `make drills`: a sink keeps what it has read, even if the log loses it."""
+    cluster, stream = ground.cluster, ground.stream
+    evidence.write(stream.folder / "sinks.json", evidence.sinks(nothing_is_lost(ground)))
+    evidence.write(stream.folder / "copies.json", copies.compare(cluster))
+    readback.write(cluster, stream.topic, stream.feed, stream.folder)
+    # Here the voters may have no quorum for half of the time.
+    assert [of for of in checker.judge(stream.folder).problems if "the registry in" not in of] == []
     for one in ladder.figures(ground.entries, []):
         if one.worst:  # how long the sinks stood still is not asked here
             figure(one.rung.name, one.worst, one.rung.median)
+
+
+@kraft
+def test_verify_passes_afterwards(ground: Ground, figure: Figure) -> None:
+    ground.stream.whole(elect=True)
+    done = fab(ground.cluster.path, "verify")
+    assert done.code == 0, done.text
+    figure("verify", done.seconds)
