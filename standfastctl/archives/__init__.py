@@ -2,7 +2,7 @@
 
 A command builds the ones that it needs, where they are not up to date:
 
-    build/dist/kafka-VERSION.tar      libs/ bin/ config/
+    build/dist/kafka-VERSION.tar      libs/ bin/ config/; one for each mode
     build/dist/zookeeper-VERSION.tar  libs/ bin/ conf/
     build/dist/host-cp311.tar         bin/standfast lib/, for the Python of the release SUITE
 

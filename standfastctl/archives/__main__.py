@@ -111,11 +111,14 @@ def check_names(lock: jars.Lock, tree: Path, relock: bool) -> bool:
     if not relock and stamp.is_fresh(done, inputs):
         return False
     with stamp.building(done):
-        kafka, zookeeper = (jars.fetch(service, lock, CACHE) for service in ("kafka", "zookeeper"))
+        poms = ("kafka", "kafka4", "zookeeper")
+        kafka, kafka4, zookeeper = (jars.fetch(pom, lock, CACHE) for pom in poms)
     with tempfile.TemporaryDirectory(dir=CACHE, prefix="names-") as folder:
         fresh = {
             "kafka-broker": names.kafka_broker(kafka),
             "kafka-topic": names.kafka_topic(kafka),
+            "kafka4-broker": names.kafka_broker(kafka4),
+            "kafka4-topic": names.kafka_topic(kafka4),
             "zookeeper": names.zookeeper(zookeeper),
             "librdkafka": names.librdkafka(pytree.unpack_librdkafka(tree, Path(folder))),
         }

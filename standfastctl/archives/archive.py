@@ -115,8 +115,6 @@ def inspect(path: Path, service: str = "kafka") -> Layout:
         if name.startswith(("/", "..")):
             raise BuildError(place, f"holds {name}, which would land outside its folder; not used")
     prefix, libs, version = _main_jar(place, service, names)
-    if service == "kafka" and not version.startswith("3."):
-        raise BuildError(place, f"is Kafka {version}, which does not run on ZooKeeper; use 3.9")
     inside = f"{prefix}/bin/" if prefix else "bin/"
     has_bin = any(name.startswith(inside) for name in names)
     return Layout(path, service, prefix, libs, version, has_bin, compressed, sha256(path))

@@ -29,8 +29,9 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
     The folder of a host's Python libraries is named after their sources, not after their bytes. The
     bytes differ from one version of Python to the next, and the same unit must serve on each.
     """
-    kafka = _inspected(cluster.kafka, "kafka", build)
-    zookeeper = _inspected(cluster.zookeeper, "zookeeper", build)
+    kafka = _inspected(cluster.kafka, "kafka", build, servers.KAFKA[cluster.metadata])
+    _fits(kafka, cluster)
+    voters = _inspected(cluster.zookeeper, "zookeeper", build) if cluster.zookeeper else kafka
     protocol = cluster.kafka.settings.get(PROTOCOL, "")
     if protocol and is_older(newest(kafka.version), protocol):
         what = f"is {protocol}, and Kafka {kafka.version} does not know that: leave it out"
@@ -38,7 +39,7 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
     host = _package(pytree.CONSUMERS, *pytree.sources(), pytree.CONSUMERS / "requirements.lock")
     return Artifacts(
         kafka=_server(kafka),
-        zookeeper=_server(zookeeper),
+        zookeeper=_server(voters),
         host=Artifact(f"{PROGRAMS}/host/{host}", link=OURS),
         agent=_locked("agent"),
         crypto=_locked("crypto"),
@@ -48,6 +49,16 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
             if isinstance(c, Script) and c.requirements
         },
     )
+
+
+def _fits(kafka: Layout, cluster: Cluster) -> None:
+    """Raise BuildError unless this Kafka has the major version of the cluster's mode."""
+    ours = servers.place(servers.KAFKA[cluster.metadata])
+    major = ours.name.removeprefix("kafka-").partition(".")[0]
+    if not kafka.version.startswith(f"{major}."):
+        needs = f"Standfast runs Kafka {major} on {cluster.quorum.title}"
+        remedy = f"name build/dist/{ours.name} as kafka.archive"
+        raise BuildError(str(kafka.path), f"is Kafka {kafka.version}, and {needs}: {remedy}")
 
 
 def _locked(name: str) -> Artifact:
@@ -76,16 +87,17 @@ def crypto_archive(machine: str) -> Path:
     return crypto_place(machine)
 
 
-def _inspected(server: Server, service: str, build: bool) -> Layout:
+def _inspected(server: Server, service: str, build: bool, pom: str = "") -> Layout:
     """The layout of a server's archive, once it has the checksum that the inventory gives it. The
-    machines check what arrives there.
+    machines check what arrives there. `pom` names our own archive, if the service's name does not.
     """
+    pom = pom or service
     if build:
-        servers.provide(service, server.archive)
+        servers.provide(pom, server.archive)
     if server.archive.parent == OUT and not server.archive.exists():
         if not build:
             raise BuildError(str(server.archive), "is not built yet: standfastctl plan builds it")
-        built = servers.place(service).relative_to(PROJECT)
+        built = servers.place(pom).relative_to(PROJECT)
         what = f"no such archive: this release builds {built}; name that as {service}.archive"
         raise BuildError(str(server.archive), what)
     if wanted := server.checksum:

@@ -24,6 +24,7 @@ HERE = Path(__file__).parent
 FOLDER = HERE.parent / "cluster/settings/names"
 ZOOKEEPER_SETTINGS = HERE / "zookeeper-settings.txt"
 FEWEST = {"kafka-broker": 200, "kafka-topic": 25, "zookeeper": 100, "librdkafka": 150}
+FEWEST |= {"kafka4-broker": 200, "kafka4-topic": 25}
 Names = dict[str, dict[str, object]]
 
 

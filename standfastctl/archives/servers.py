@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from pathlib import Path
+from string import digits
 
 from standfastctl.archives import archive, jars, launchers, stamp
 from standfastctl.archives.stamp import CACHE, OUT
 
-# The artifact that gives each archive its version.
-ARCHIVES = {"kafka": "kafka_2.13", "zookeeper": "zookeeper", "agent": "jmx_prometheus_javaagent"}
+# The artifact that gives each archive its version, by the name of the archive's pom.
+ARCHIVES = {
+    "kafka": "kafka_2.13",
+    "kafka4": "kafka_2.13",
+    "zookeeper": "zookeeper",
+    "agent": "jmx_prometheus_javaagent",
+}
+KAFKA = {"zookeeper": "kafka", "kraft": "kafka4"}  # the pom of each mode's Kafka
 # Versions that earlier releases built, and that users' inventories therefore name.
 SUPERSEDED = {"zookeeper": ("3.9.5",)}
 
@@ -16,7 +23,7 @@ SUPERSEDED = {"zookeeper": ("3.9.5",)}
 def place(service: str, pins: Path = jars.HERE) -> Path:
     """The path of the archive that the pom in `pins` asks for."""
     version = jars.version_of(pins / f"{service}.pom.xml", ARCHIVES[service])
-    return OUT / f"{service}-{version}.tar"
+    return OUT / f"{service.rstrip(digits)}-{version}.tar"
 
 
 def cache_of(pins: Path) -> Path:

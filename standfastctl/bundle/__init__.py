@@ -96,7 +96,7 @@ def _of_inventory(path: Path) -> list[Path]:
     """Return the requirements files of an inventory's scripts. Raises InventoryError."""
     cluster = load(path)
     for service, server in (("kafka", cluster.kafka), ("zookeeper", cluster.zookeeper)):
-        if server.archive.parent != stamp.OUT:
+        if server and server.archive.parent != stamp.OUT:
             _say(f"{service}.archive is your own file, and not bundled: copy {server.archive} too")
     scripts = (one for one in cluster.consumers.values() if isinstance(one, Script))
     return [PROJECT / script.requirements for script in scripts if script.requirements]

@@ -1,4 +1,4 @@
-"""The commands in the archives' bin/: names that Kafka's users know, each one class of 3.9."""
+"""The commands in the archives' bin/: names that Kafka's users know, each for one class."""
 
 from __future__ import annotations
 
@@ -29,6 +29,18 @@ KAFKA = {
     "kafka-transactions.sh": "org.apache.kafka.tools.TransactionsCommand",
     "zookeeper-shell.sh": "org.apache.zookeeper.ZooKeeperMainWithTlsSupportForKafka",
 }
+TOOLS = "org.apache.kafka.tools"
+KAFKA4 = {name: main for name, main in KAFKA.items() if main.startswith(TOOLS)} | {
+    "kafka-acls.sh": f"{TOOLS}.AclCommand",
+    "kafka-broker-api-versions.sh": f"{TOOLS}.BrokerApiVersionsCommand",
+    "kafka-configs.sh": f"{TOOLS}.ConfigCommand",
+    "kafka-console-producer.sh": f"{TOOLS}.ConsoleProducer",
+    "kafka-dump-log.sh": f"{TOOLS}.DumpLogSegments",
+    "kafka-features.sh": f"{TOOLS}.FeatureCommand",
+    "kafka-groups.sh": f"{TOOLS}.GroupsCommand",
+    "kafka-metadata-quorum.sh": f"{TOOLS}.MetadataQuorumCommand",
+    "kafka-storage.sh": "kafka.tools.StorageTool",
+}
 ZOOKEEPER = {
     "zkCli.sh": "org.apache.zookeeper.ZooKeeperMain",
     "zkSnapShotToolkit.sh": "org.apache.zookeeper.server.SnapshotFormatter",
@@ -43,10 +55,25 @@ def _launcher(runner: str, main_class: str, arguments: str = "") -> bytes:
     ).encode()
 
 
+def _with_log4j2(script: str) -> bytes:
+    """A script of Kafka 3's, for Kafka 4."""
+    text = (HERE / script).read_bytes().replace(b"log4j.properties", b"log4j2.properties")
+    return text.replace(b"-Dlog4j.configuration=file:", b"-Dlog4j2.configurationFile=")
+
+
 def members(service: str) -> list[Member]:
-    """The members under bin/ and config/ (ZooKeeper: conf/) of the archive of `service`."""
+    """The members under bin/ and config/ (ZooKeeper: conf/) of an archive, by its pom's name."""
     if service == "agent":
         return []
+    if service == "kafka4":
+        runner = "kafka-run-class.sh"
+        commands = {name: _launcher(runner, main) for name, main in KAFKA4.items()}
+        commands |= {name: _with_log4j2(name) for name in (runner, "kafka-server-start.sh")}
+        configs = ["log4j2.properties", "tools-log4j2.properties"]
+        return [
+            *(Member(f"bin/{name}", 0o755, text) for name, text in commands.items()),
+            *(Member(f"config/{name}", 0o644, HERE / name) for name in configs),
+        ]
     if service == "kafka":
         table, runner = KAFKA, "kafka-run-class.sh"
         scripts, folder = [runner, "kafka-server-start.sh"], "config"

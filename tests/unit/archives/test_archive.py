@@ -65,7 +65,6 @@ def test_an_official_zookeeper_tarball_is_understood(tmp_path: Path) -> None:
             ["libs/kafka_2.13-3.9.1.jar", "libs/kafka_2.13-3.9.2.jar"],
             "holds several kafka_2.13-VERSION.jar (3.9.1, 3.9.2): one is wanted",
         ),
-        (["libs/kafka_2.13-4.1.0.jar"], "is Kafka 4.1.0, which does not run on ZooKeeper; use 3.9"),
         (
             ["../etc/passwd", "libs/kafka_2.13-3.9.2.jar"],
             "holds ../etc/passwd, which would land out",
