@@ -9,6 +9,11 @@
 # Lower-case letters, digits and hyphens. A deployed cluster cannot be renamed.
 name: production
 
+# Where Kafka keeps its metadata: zookeeper (Kafka 3, the default) or kraft (Kafka 4). It cannot be changed
+# later. For kraft, name build/dist/kafka-4.4.0.tar as kafka.archive, keep `security`, and take out the
+# section `zookeeper` and the four ports.zookeeper*.
+metadata: zookeeper
+
 # Only for a lab, whose machines run on this computer and are changed without asking.
 # lab: standfast
 
@@ -32,14 +37,14 @@ promise:
   bytes_per_day: 20GB     # all topics together, as one replica stores them
   disk: 500GB             # the file system under /var/lib/kafka on each host
 
-# At least three hosts. Each runs a broker and the consumers, and a ZooKeeper voter if it has a
-# zookeeper_id. Use IPv4 addresses, so that nothing depends on DNS. The ids never change, not even when
-# a machine is replaced.
+# At least three hosts. Each runs a broker and the consumers, and a voter (a ZooKeeper server or a KRaft
+# controller) if it has a voter_id. Use IPv4 addresses, so that nothing depends on DNS. The ids never
+# change, not even when a machine is replaced.
 hosts:
   kafka1:
     address: 10.0.0.11
     broker_id: 1          # 0 to 1000, unique
-    zookeeper_id: 1       # 1 to 255, unique among hosts and witnesses
+    voter_id: 1           # 1 to 255, unique among hosts and witnesses; formerly zookeeper_id
     # The failure domain: a power line, a switch, a room. Kafka spreads a new partition's replicas over
     # racks. Set it on every host or on none.
     # rack: room-a
@@ -52,16 +57,16 @@ hosts:
     # and `standfastctl replace` run it on the control node. Without one you confirm that the machine is
     # off by typing its name.
     # fence: [fence_ipmilan, --ip=10.0.1.11, --username=fence, --password-script=/etc/fence/kafka1, --action=off]
-  kafka2: {address: 10.0.0.12, broker_id: 2, zookeeper_id: 2}
-  kafka3: {address: 10.0.0.13, broker_id: 3, zookeeper_id: 3}
+  kafka2: {address: 10.0.0.12, broker_id: 2, voter_id: 2}
+  kafka3: {address: 10.0.0.13, broker_id: 3, voter_id: 3}
   # kafka4: {address: 10.0.0.16, broker_id: 4}    # a broker without a voter
 
-# Two small machines that run only a ZooKeeper voter, with the heap of zookeeper.heap below. With
+# Two small machines that run only a voter, with the heap of zookeeper.heap or controller.heap. With
 # them the cluster survives the loss of any two machines by itself; without them, of one. The number of
 # voters must be odd. Add or remove witnesses later with `standfastctl move-voter`.
 witnesses:
-  witness1: {address: 10.0.0.14, zookeeper_id: 4}
-  witness2: {address: 10.0.0.15, zookeeper_id: 5}
+  witness1: {address: 10.0.0.14, voter_id: 4}
+  witness2: {address: 10.0.0.15, voter_id: 5}
 
 # A machine for Prometheus, Alertmanager and the status page (docs/monitoring.md). If you have your own
 # Prometheus, leave this out and use `standfastctl scrape-config`.
@@ -86,11 +91,13 @@ ports:
   metrics: 9140             # all metrics of a machine
   kafka_agent: 9141         # the JMX agents, on loopback
   zookeeper_agent: 9142
+  # controller: 9093        # with KRaft: the controllers' listener
+  # controller_agent: 9143
 
 # The machines admit each other and these networks or addresses, and nothing else (docs/firewall.md).
 # A deploy that would lock out the control node is refused.
 firewall:
-  controllers: [10.0.9.0/24]      # where standfastctl runs, or its jump host: SSH, Kafka, ZooKeeper, metrics
+  controllers: [10.0.9.0/24]      # where standfastctl runs, or its jump host: SSH, Kafka, voters, metrics
   clients: [10.0.1.0/24]          # Kafka
   # external: [192.0.2.0/24]      # the external listener alone; the addresses that the hosts see
   # monitoring: [10.0.8.0/24]     # metrics, and a monitor's page and Prometheus
@@ -112,6 +119,11 @@ zookeeper:
   heap: 512M
   archive: build/dist/zookeeper-3.9.7.tar
   settings: {}
+# With KRaft, in place of `zookeeper`; optional. The controllers run from kafka.archive, and get what
+# they share with the brokers from kafka.settings.
+# controller:
+#   heap: 512M                              # default: 128M
+#   settings: {}
 
 # Standfast creates the topics, and never shrinks or deletes one. Names have letters, digits, dots,
 # hyphens and underscores.

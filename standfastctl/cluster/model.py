@@ -463,7 +463,7 @@ class Cluster:
     witnesses: dict[str, Witness]
     databases: dict[str, Database]
     kafka: Server
-    zookeeper: Server
+    zookeeper: Server | None  # None with KRaft
     topics: dict[str, Topic]
     canary: Topic
     sinks: dict[str, Sink]
@@ -483,6 +483,7 @@ class Cluster:
     producers: Mapping[str, Producer] = field(default_factory=dict)
     metadata: Metadata = "zookeeper"
     controller: Controller = field(default_factory=Controller)
+    voter_key: str = "zookeeper_id"  # the inventory's name for `voter_id`, for messages
 
     @property
     def stage(self) -> Stage:

@@ -7,17 +7,17 @@ Inventory:
   ssh: How the control node logs in to the machines.
   promise: Retention and data volume, from which the brokers' retention and the disk check follow.
   hosts: The machines that run a broker and the consumers, by host name; at least three.
-  witnesses: Machines that run only a ZooKeeper voter, by host name. The number of all voters must be odd.
+  witnesses: Machines that run only a voter, by host name. The number of all voters must be odd.
   kafka: The brokers' heap, release and settings.
-  metadata: Where Kafka keeps its metadata. `kraft` needs Kafka 4 and `security`.
-  zookeeper: The voters' heap, release and settings.
+  metadata: Where Kafka keeps its metadata. `zookeeper` needs Kafka 3; `kraft` needs Kafka 4 and `security`. It cannot be changed later.
+  zookeeper: "With ZooKeeper, which requires it: the voters' heap, release and settings."
   controller: "With KRaft: the controllers' heap and settings."
   ports: TCP ports, the same on every machine.
   topics: The topics, by name. Standfast creates them, and never shrinks or deletes one.
   sinks: The databases that collectors write to, by name.
   consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script.
   feed: The producer of `standfast feed`, which collectors also use for dead letters.
-  security: Turns on mutual TLS and ACLs. Outside a lab, a new cluster without it needs an entry under `accept_risk`.
+  security: Turns on mutual TLS and ACLs. KRaft requires it. With ZooKeeper and outside a lab, a new cluster without it needs an entry under `accept_risk`.
   applications: Your clients on other machines, by name. Needs `security`.
   producers: Machines of your applications on which Standfast runs the relay, by host name, which also names its certificate.
   firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
@@ -44,8 +44,9 @@ Promise:
 
 Host:
   address: The address at which the other machines and clients reach it.
-  broker_id: Kafka's `broker.id`; unique, and kept when the machine is replaced.
-  zookeeper_id: The voter's `myid`, unique among hosts and witnesses. Without it the host runs no voter.
+  broker_id: Kafka's `broker.id` or `node.id`; unique, and kept when the machine is replaced.
+  voter_id: The voter's number, unique among hosts and witnesses. It is ZooKeeper's `myid`; a controller's `node.id` is 1000 more. Without it the host runs no voter.
+  zookeeper_id: &older The older name of `voter_id`.
   rack: Kafka's `broker.rack`; set it on every host or on none.
   disk: "The size of this host's Kafka file system. Default: `promise.disk`."
   fence: &fence A command that powers the machine off and exits 0 only once it is off. `last-stand` and `replace` run it on the control node.
@@ -54,7 +55,8 @@ Host:
 
 Witness:
   address: &address The address at which the other machines reach it.
-  zookeeper_id: The voter's `myid`, unique among hosts and witnesses.
+  voter_id: "The voter's number, unique among hosts and witnesses. Default: required."
+  zookeeper_id: *older
   disk: &disk "Lab only: the size of its disk image."
   fence: *fence
 
@@ -70,7 +72,7 @@ Server:
 
 Controller:
   heap: The JVM's heap.
-  settings: Overrides of the controllers' properties, under their full names.
+  settings: Overrides of the controllers' properties, under their full names. Those that they share with the brokers belong under `kafka.settings`.
 
 Ports:
   kafka: The brokers' listener for clients and replication.

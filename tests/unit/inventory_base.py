@@ -56,6 +56,13 @@ databases: {db1: {address: 198.18.0.21}}
 sinks: {warehouse: {host: 198.18.0.21}}
 """
 
+# What makes the base a cluster on KRaft.
+KRAFT = """
+metadata: kraft
+zookeeper: REMOVED
+ports: REMOVED
+"""
+
 REMOVED = "REMOVED"
 # Laid over the base: a cluster without TLS.
 PLAIN = """

@@ -13,6 +13,11 @@ from standfastctl.cluster.settings.values import broker_defaults, promise_facts
 
 KAFKA = "kafka.settings"
 LAGS = frozenset({"min.compaction.lag.ms", "max.compaction.lag.ms"})
+FAILOVER = (
+    "broker.session.timeout.ms",
+    "broker.heartbeat.interval.ms",
+    "controller.quorum.request.timeout.ms",
+)
 
 
 def check_together(d: Draft) -> None:
@@ -21,6 +26,7 @@ def check_together(d: Draft) -> None:
         _replication(d)
         _disk(d)
     _zookeeper_sessions(d)
+    _kraft_sessions(d)
     for name, consumer in d.consumers.items():
         if consumer is not None:
             _consumer_sessions(d, consumer, f"consumers.{name}.settings")
@@ -49,7 +55,7 @@ def _sound(d: Draft, path: str, overrides: Mapping[str, str]) -> dict[str, str]:
 def _brokers(d: Draft) -> dict[str, str]:
     assert d.kafka is not None and d.promise is not None
     facts = promise_facts(d.promise, len(d.hosts))
-    return broker_defaults(facts, _sound(d, KAFKA, d.kafka.settings))
+    return broker_defaults(facts, _sound(d, KAFKA, d.kafka.settings), d.metadata)
 
 
 def _replication(d: Draft) -> None:
@@ -162,6 +168,23 @@ def _zookeeper_sessions(d: Draft) -> None:
             f"zookeeper.settings.{key}",
             f"allows sessions of {least} to {most} ms, and the brokers ask for {session}"
             f" ({KAFKA}.{name})",
+        )
+
+
+def _kraft_sessions(d: Draft) -> None:
+    """Refuse a session that ends before a live broker has found a new active controller."""
+    if d.kafka is None or d.controller is None:
+        return
+    own = _sound(d, KAFKA, d.kafka.settings)
+    known = catalogue("broker", d.metadata).written
+    values = {e.name: own.get(e.name, e.value or "") for e in known if e.name in FAILOVER}
+    session, beat, request = (int(values[name]) for name in FAILOVER)
+    if session < (least := 3 * beat + 2 * request):
+        d.problem(
+            f"{KAFKA}.{next(name for name in FAILOVER if name in own)}",
+            f"a session of {session} ms must hold three heartbeats of {beat} ms and two requests of"
+            f" {request} ms, or a controller's death gets live brokers fenced; set {FAILOVER[0]}"
+            f" to {least} or more",
         )
 
 

@@ -12,13 +12,15 @@ from standfastctl.cluster.inventory.check_network import check_network, ports_in
 from standfastctl.cluster.inventory.check_producers import check_producers
 from standfastctl.cluster.inventory.check_references import check_references
 from standfastctl.cluster.inventory.draft import Draft
+from standfastctl.cluster.inventory.fit import written
 from standfastctl.cluster.sizes import parse_heap
 
 LAB_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")  # set aside for tests (RFC 2544)
 HOST_NAME = re.compile(r"(?=.*[a-z])(?!-)[a-z0-9-]{1,63}(?<!-)(\.(?!-)[a-z0-9-]{1,63}(?<!-))*")
 LAB_HOST_NAME = re.compile(r"(?!lab$)[a-z][a-z0-9-]{0,14}")
 BUILT = "build/dist"  # where Standfast puts the archives that it builds from pinned jars
-LEAST_HEAP = {"kafka": 256, "zookeeper": 64}  # MiB; with less a server does not start, or soon dies
+# MiB; with less a server does not start, or soon dies.
+LEAST_HEAP = {"kafka": 256, "zookeeper": 64, "controller": 128}
 MOST_HEAP = 64  # GiB; beyond that the page cache uses memory better, and GC pauses grow
 K = TypeVar("K")
 
@@ -83,7 +85,8 @@ def _machines(d: Draft) -> None:
                 "must be a host's own name: lower-case letters, digits and hyphens"
                 " (dots between), not localhost",
             )
-        for key, by in taken.items():
+        for field, by in taken.items():
+            key = written(field, entry)
             value = entry.get(key)
             if isinstance(value, int | str) and not d.refused(f"{path}.{key}"):
                 _taken(d, by, value, name, f"{path}.{key}")
@@ -110,8 +113,9 @@ def _taken(d: Draft, by: dict[K, str], key: K, name: str, path: str) -> None:
 
 def _voters(d: Draft) -> None:
     hosts, witnesses = len(d.hosts), len(d.witnesses)
-    written = [entry for entry in d.entries("hosts").values() if isinstance(entry, Mapping)]
-    voting = hosts - sum("zookeeper_id" not in entry for entry in written)
+    entries = [entry for entry in d.entries("hosts").values() if isinstance(entry, Mapping)]
+    voting = hosts - sum(written("zookeeper_id", entry) not in entry for entry in entries)
+    key = d.voter_key
     if 0 < hosts < 3:
         d.problem(
             "hosts",
@@ -121,13 +125,13 @@ def _voters(d: Draft) -> None:
     elif hosts and voting + witnesses < 3:
         d.problem(
             "hosts",
-            f"{voting} with a zookeeper_id and {witnesses} witnesses are {voting + witnesses}"
-            " voters, of which none may die; give more hosts a zookeeper_id",
+            f"{voting} with a {key} and {witnesses} witnesses are {voting + witnesses}"
+            f" voters, of which none may die; give more hosts a {key}",
         )
     elif hosts and (voting + witnesses) % 2 == 0:
         better = "0 or 2" if voting % 2 else "1"
-        which = f"{hosts} hosts" if voting == hosts else f"{voting} hosts with a zookeeper_id"
-        fewer = ", or leave a host's zookeeper_id out" if voting > 3 else ""
+        which = f"{hosts} hosts" if voting == hosts else f"{voting} hosts with a {key}"
+        fewer = f", or leave a host's {key} out" if voting > 3 else ""
         d.problem(
             "witnesses" if witnesses else "hosts",
             f"{which} and {witnesses} witnesses are {voting + witnesses} voters, which survive no"
@@ -184,15 +188,16 @@ def _servers(d: Draft) -> None:
     for path, port in ports_in_use(d).items():
         _taken(d, ports, port, path, path)
     for name, server in (("kafka", d.kafka), ("zookeeper", d.zookeeper)):
-        if server is None:
-            continue
-        if not server.checksum and d.root / BUILT not in server.archive.parents:
+        if server and not server.checksum and d.root / BUILT not in server.archive.parents:
             d.problem(
                 f"{name}.checksum",
                 f"is missing, and Standfast does not build {server.archive.name}:"
                 " its SHA-512 stands beside the download",
             )
-        if parse_heap(server.heap) < LEAST_HEAP[name] * 2**20:
-            d.problem(f"{name}.heap", f"must be at least {LEAST_HEAP[name]}M, is {server.heap}")
-        elif parse_heap(server.heap) > MOST_HEAP * 2**30:
-            d.problem(f"{name}.heap", f"must be at most {MOST_HEAP}G, is {server.heap}")
+    for name, jvm in (("kafka", d.kafka), ("zookeeper", d.zookeeper), ("controller", d.controller)):
+        if jvm is None:
+            continue
+        if parse_heap(jvm.heap) < LEAST_HEAP[name] * 2**20:
+            d.problem(f"{name}.heap", f"must be at least {LEAST_HEAP[name]}M, is {jvm.heap}")
+        elif parse_heap(jvm.heap) > MOST_HEAP * 2**30:
+            d.problem(f"{name}.heap", f"must be at most {MOST_HEAP}G, is {jvm.heap}")

@@ -14,7 +14,7 @@ def ports_in_use(d: Draft) -> dict[str, int]:
     """The `ports` at which something will listen, by their paths."""
     passwords = any(one and one.password_file for one in d.applications.values())
     used = {"kafka_passwords": passwords, "kafka_external": _has_external(d)}
-    used |= dict.fromkeys(("controller", "controller_agent"), d.metadata == "kraft")
+    used |= {path.removeprefix("ports."): False for path in d.idle}
     ports = asdict(d.ports) if d.ports else {}
     return {f"ports.{name}": port for name, port in ports.items() if used.get(name, True)}
 
@@ -74,6 +74,7 @@ def _endpoints(d: Draft) -> None:
         f"{host.address}:{port}": (name, key)
         for name, host in hosts.items()
         for key, port in (asdict(d.ports) if d.ports else {}).items()
+        if f"ports.{key}" not in d.idle
     }
     for name, host in hosts.items():
         path = f"hosts.{name}.external"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from standfastctl.cluster import fields
 from standfastctl.cluster.inventory.draft import Draft
-from standfastctl.cluster.model import Collector, PostgresqlSink, Script
+from standfastctl.cluster.model import CONTROLLER, Collector, PostgresqlSink, Script
 from standfastctl.cluster.problems import did_you_mean, shown
 from standfastctl.cluster.settings import record_size
 from standfastctl.cluster.settings.values import FEED
@@ -61,6 +61,8 @@ def check_name(d: Draft, name: str, path: str, why: str) -> None:
     elif name in RESERVED and (name not in IDENTITIES or d.raw.get("security") is not None):
         step = RENAME if name in TAKEN_SINCE and name in d.consumers else ""
         d.problem(path, f"{name} is a name of Standfast's own; take another{step}")
+    elif name == CONTROLLER and d.metadata == "kraft":
+        d.problem(path, f"{name} is a name of Standfast's own; take another")
 
 
 def _topics(d: Draft) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from standfastctl.cluster.inventory.check_combinations import check_together, harmless
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.problems import did_you_mean, shown
-from standfastctl.cluster.settings.catalogue import Entry, Rule, catalogue, fill
+from standfastctl.cluster.settings.catalogue import Entry, Rule, catalogue, fill, is_shared
 from standfastctl.cluster.settings.legal import (
     overrides_security,
     unprefixed,
@@ -50,7 +50,7 @@ def check(d: Draft) -> dict[str, str]:
         if sink is not None and sink.on_each_host and d.lab is None:
             why = "it keeps a machine's part on that machine's disk alone"
             unsafe[f"sinks.{name}.kind"] = f"{sink.kind} is for a lab: {why}"
-    if d.raw.get("security") is None and d.lab is None:
+    if d.raw.get("security") is None and d.lab is None and not d.refused("security"):
         unsafe["security"] = OPEN
     # A promise that cannot be read is a problem already.
     facts = promise_facts(d.promise, len(d.hosts)) if d.promise else None
@@ -98,15 +98,18 @@ def _setting(
     facts: Mapping[str, object] | None,
 ) -> None:
     place, value = f"{path}.{name}", overrides[name]
-    entry, unit = catalogue(kind).find(name) or (Entry(name), 1)
+    entry, unit = catalogue(kind, d.metadata).find(name) or (Entry(name), 1)
     if entry.owned is not None:
         d.problem(place, f"is decided by {entry.owned}; it cannot be set here")
         return
-    wrong = wrong_name(kind, name)
+    if kind == "controller" and is_shared(name):
+        d.problem(place, "must be the same on brokers and controllers; move it to kafka.settings")
+        return
+    wrong = wrong_name(kind, name, d.metadata)
     if wrong is None and not _is_named_safe(entry, value):
-        wrong = wrong_value(kind, unprefixed(kind, name), value)
+        wrong = wrong_value(kind, unprefixed(kind, name), value, d.metadata)
     secured = d.raw.get("security") is not None
-    if wrong is None and secured and overrides_security(kind, name, value):
+    if wrong is None and secured and overrides_security(kind, name, value, d.metadata):
         d.warnings[place] = "overrides what `security` decides; remove it"
     if wrong is None and _is_number(entry) and whole(value) is None:
         wrong = f"must be a whole number, is {shown(value)}"

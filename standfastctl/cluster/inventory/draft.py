@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any, TypeVar, get_args
 
 from pydantic import Field
 
@@ -15,12 +15,20 @@ from standfastctl.cluster.inventory.fit import fit, values
 from standfastctl.cluster.problems import Problem, no_such, shown
 
 E = TypeVar("E")
-REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "zookeeper", "topics", "consumers")
+REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
     "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
-    "metadata", "controller",
+    "metadata", "zookeeper", "controller",
 )  # fmt: skip
+# The section and the ports that only one mode has.
+ONLY = {
+    "zookeeper": (
+        "zookeeper", "ports.zookeeper", "ports.zookeeper_peer", "ports.zookeeper_election",
+        "ports.zookeeper_agent",
+    ),
+    "kraft": ("controller", "ports.controller", "ports.controller_agent"),
+}  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -73,6 +81,23 @@ class Draft:
     applications: dict[str, model.Application | None] = field(default_factory=dict)
     risks: list[tuple[int, AcceptRisk]] = field(default_factory=list)
 
+    @property
+    def required(self) -> tuple[str, ...]:
+        """The sections that the inventory must have."""
+        return (*REQUIRED, "zookeeper") if self.metadata == "zookeeper" else REQUIRED
+
+    @property
+    def idle(self) -> list[str]:
+        """The paths that belong to the other mode."""
+        return [path for mode, paths in ONLY.items() if mode != self.metadata for path in paths]
+
+    @property
+    def voter_key(self) -> str:
+        """`voter_id`, or its older name if a machine has that."""
+        machines = (*self.entries("hosts").values(), *self.entries("witnesses").values())
+        older = any(isinstance(one, Mapping) and "zookeeper_id" in one for one in machines)
+        return "zookeeper_id" if older else "voter_id"
+
     def problem(self, path: str, message: str) -> None:
         """Note that something is wrong at `path`."""
         self.problems.append(Problem(path, message))
@@ -92,9 +117,11 @@ class Draft:
         for kind, section in (
             ("broker", "kafka"),
             ("zookeeper", "zookeeper"),
+            ("controller", "controller"),
             ("producer", "feed"),
         ):
-            yield kind, f"{section}.settings", values(self.entries(section))
+            if section not in self.idle:
+                yield kind, f"{section}.settings", values(self.entries(section))
         for kind, section in (("topic", "topics"), ("consumer", "consumers")):
             for name, entry in self.entries(section).items():
                 yield kind, f"{section}.{name}.settings", values(entry)
@@ -109,6 +136,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     Relative paths begin at `root`.
     """
     d = Draft(raw, root)
+    _mode(d)
     _sections(d)
     d.name = _name(
         d, raw.get("name"), "name", r"[a-z][a-z0-9-]{0,30}", "hyphens, no more than 31 of them"
@@ -117,9 +145,10 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.ssh = _one(d, "ssh", model.Ssh)
     d.promise = _one(d, "promise", model.Promise)
     d.kafka = _one(d, "kafka", model.Server)
-    d.zookeeper = _one(d, "zookeeper", model.Server)
-    d.metadata = "kraft" if raw.get("metadata") == "kraft" else "zookeeper"
-    d.controller = d.fit(model.Controller, raw.get("controller") or {}, "controller")
+    if d.metadata == "zookeeper":
+        d.zookeeper = _one(d, "zookeeper", model.Server)
+    else:
+        d.controller = d.fit(model.Controller, raw.get("controller") or {}, "controller")
     d.ports = d.fit(model.Ports, raw.get("ports") or {}, "ports")
     d.feed = d.fit(Feed, raw.get("feed") or {}, "feed")
     d.metrics = d.fit(model.Metrics, raw.get("metrics") or {}, "metrics")
@@ -146,13 +175,35 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     return d
 
 
+def _mode(d: Draft) -> None:
+    """Read `metadata`, and add a problem for each key that has no effect in that mode."""
+    mode, modes = d.raw.get("metadata", d.metadata), get_args(model.Metadata)
+    if mode not in modes:
+        d.problem("metadata", f"must be {' or '.join(modes)}, is {shown(mode)}")
+        # The rest is checked as what it looks like, so that one mistake gives one problem.
+        d.metadata = "zookeeper" if "zookeeper" in d.raw else "kraft"
+        return
+    d.metadata = mode
+    (other,) = set(modes) - {mode}
+    for path in d.idle:
+        section, _, key = path.rpartition(".")
+        if key in (d.entries(section) if section else d.raw):
+            d.problem(path, f"has no effect without `metadata: {other}`; take it out")
+    if mode == "kraft" and d.raw.get("security") is None:
+        d.problem(
+            "security",
+            "is missing, and `metadata: kraft` needs it: whoever reaches a controller could change"
+            " all metadata; add it, such as {authority: inventory/secrets/authority}",
+        )
+
+
 def _sections(d: Draft) -> None:
     """Add a problem for each unknown key at the top of the file, and each that is missing."""
     known = (*REQUIRED, *OPTIONAL)
     for key in d.raw:
         if key not in known:
             d.problem(key, f"unknown key{no_such(key, known, 'known here:')}")
-    for key in REQUIRED:
+    for key in d.required:
         if d.raw.get(key) in (None, {}, ""):
             verb = "is empty" if key in d.raw else "is missing"
             d.problem(key, f"{verb}; inventory/production.example.yml shows what belongs there")
@@ -172,7 +223,7 @@ def _name(d: Draft, value: object, path: str, pattern: str, also: str) -> str | 
 
 
 def _one(d: Draft, key: str, entry: type[E]) -> E | None:
-    if d.raw.get(key) in (None, {}) and key in REQUIRED:
+    if d.raw.get(key) in (None, {}) and key in d.required:
         return None  # _sections has said so
     return d.fit(entry, d.raw.get(key), key)
 

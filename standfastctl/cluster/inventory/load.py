@@ -9,7 +9,7 @@ from typing import TypeVar
 from standfastctl.cluster.inventory import check_machines, check_settings, check_unsupported
 from standfastctl.cluster.inventory.draft import Draft, draft
 from standfastctl.cluster.inventory.strict_yaml import read
-from standfastctl.cluster.model import Alert, Cluster, Topic
+from standfastctl.cluster.model import Alert, Cluster, Controller, Topic
 from standfastctl.cluster.problems import InventoryError
 from standfastctl.paths import PROJECT
 
@@ -35,8 +35,7 @@ def load(path: Path, root: Path = PROJECT) -> Cluster:
 
 def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
     # A draft without problems has every entry; the assertions say so to the type checker.
-    assert d.name and d.ssh and d.promise and d.ports and d.kafka and d.zookeeper and d.feed
-    assert d.metrics and d.controller
+    assert d.name and d.ssh and d.promise and d.ports and d.kafka and d.feed and d.metrics
     return Cluster(
         path=path,
         name=d.name,
@@ -64,7 +63,8 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         metrics=d.metrics,
         producers=_all(d.producers),
         metadata=d.metadata,
-        controller=d.controller,
+        controller=d.controller or Controller(),
+        voter_key=d.voter_key,
     )
 
 

@@ -10,6 +10,8 @@ An entry of cluster/settings/catalogue/*.yml has
   since    the first stage between plaintext and TLS that has the line (cluster.model.Stage)
   before   the first stage that has it no more. A cluster with `security` is at the last stage
   when     `passwords`: only where an application has a password; `external`: where hosts have that
+  only     `zookeeper` or `kraft`: only in that mode
+  shared   true: with KRaft the controllers' file has the brokers' line too (is_shared)
   aliases  other names of the same setting, each with its unit as a multiple of this one's
   safe     a rule {equals | one_of | at_least | at_most | between | with, why}: breaking it needs
            accept_risk. `between: [2, 10, 0]` is 2 to 10, or 0; `with`: what a list must hold
@@ -31,7 +33,7 @@ from typing import Any
 
 import yaml
 
-from standfastctl.cluster.model import Stage
+from standfastctl.cluster.model import Metadata, Stage
 from standfastctl.cluster.problems import InventoryError, Problem
 from standfastctl.paths import HOME
 
@@ -41,10 +43,12 @@ CLIENTS = HOME / "consumers" / "standfast" / "settings"
 NAMES = {
     "broker": "kafka-broker.json",
     "zookeeper": "zookeeper.json",
+    "controller": "kafka4-broker.json",
     "topic": "kafka-topic.json",
     "producer": "librdkafka.json",
     "consumer": "librdkafka.json",
 }
+KRAFT_NAMES = NAMES | {"broker": "kafka4-broker.json", "topic": "kafka4-topic.json"}
 KINDS = tuple(NAMES)
 CLIENT_KINDS = ("producer", "consumer")
 
@@ -69,6 +73,8 @@ class Entry:
     each: str | None = None
     owned: str | None = None
     when: str | None = None
+    only: Metadata | None = None
+    shared: bool = False
     stages: range = range(len(Stage))
     aliases: Mapping[str, int] = field(default_factory=dict)
     safe: Rule | None = None
@@ -119,12 +125,12 @@ def fixed() -> Mapping[str, Fixed]:
 
 
 @cache
-def names(kind: str) -> dict[str, dict[str, Any]]:
+def names(kind: str, metadata: Metadata = "zookeeper") -> dict[str, dict[str, Any]]:
     """Every legal setting of `kind`, one of KINDS, with its "type", "default", "valid" and more.
 
     Raises InventoryError where the list is missing: it is part of the repository.
     """
-    path = HERE / "names" / NAMES[kind]
+    path = HERE / "names" / (KRAFT_NAMES if metadata == "kraft" else NAMES)[kind]
     try:
         found: dict[str, dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError) as error:
@@ -133,8 +139,8 @@ def names(kind: str) -> dict[str, dict[str, Any]]:
 
 
 @cache
-def catalogue(kind: str) -> Catalogue:
-    """The catalogue of `kind`, one of KINDS."""
+def catalogue(kind: str, metadata: Metadata = "zookeeper") -> Catalogue:
+    """The catalogue of `kind`, one of KINDS, in a cluster of that mode."""
     raw = _data(kind)
     entries = [_entry(item, part["title"]) for part in raw["sections"] for item in part["settings"]]
     checked = [_entry(item, None) for item in raw["also_checked"]]
@@ -149,12 +155,24 @@ def catalogue(kind: str) -> Catalogue:
         checked = list(rules.values())
         entries, checked = [_aliased(e) for e in entries], [_aliased(e) for e in checked]
     plugins = raw["plugins"]
+    version = raw["version"]
     return Catalogue(
-        kind, raw["file"], raw["version"], (*entries, *checked),
+        kind, raw["file"], version if isinstance(version, str) else version[metadata],
+        tuple(entry for entry in (*entries, *checked) if entry.only in (None, metadata)),
         tuple(plugins["names"]), tuple(plugins["prefixes"]),
     )  # fmt: skip
 
 
+def is_shared(name: str) -> bool:
+    """Whether KRaft's controllers get a setting of the brokers: one that they act on, or a topic's
+    default, which they report to whoever creates a topic.
+    """
+    entry, _ = catalogue("broker", "kraft").find(name) or (Entry(name), 1)
+    topics = names("topic", "kraft").values()
+    return entry.shared or any(about["broker_setting"] == entry.name for about in topics)
+
+
+@cache
 def _data(name: str) -> Any:
     """A file of the catalogue. Every command reads them all, so libyaml does it."""
     return yaml.load((HERE / "catalogue" / f"{name}.yml").read_bytes(), yaml.CSafeLoader)
@@ -181,6 +199,8 @@ def _entry(raw: Mapping[str, Any], section: str | None) -> Entry:
         each=raw.get("each"),
         owned=raw.get("owned"),
         when=raw.get("when"),
+        only=raw.get("only"),
+        shared=raw.get("shared", False),
         stages=range(
             Stage[raw.get("since", "PLAINTEXT")],
             Stage[raw["before"]] if "before" in raw else len(Stage),

@@ -9,6 +9,7 @@ import fnmatch
 import re
 from typing import Any
 
+from standfastctl.cluster.model import Metadata
 from standfastctl.cluster.problems import did_you_mean, shown
 from standfastctl.cluster.settings.catalogue import CLIENT_KINDS, Entry, catalogue, names
 
@@ -29,6 +30,8 @@ BY_FILE = {  # how each server takes a secret that is not in its settings
     "broker": "; keep it in a file on the machines, and write ${file:PATH:KEY} (config.providers)",
     "zookeeper": "; keep it in a file on the machines, and name that (…passwordPath)",
 }
+KAFKAS = ("broker", "controller")  # the kinds that are Kafka's own servers
+BY_FILE["controller"] = BY_FILE["broker"]
 BITS = {"short": 16, "long": 64, "kb": 64}  # Java's types; every other whole number has 32
 LISTENER = re.compile(r"listener\.name\.[^.]+\.(?:[^.]+\.(?=sasl\.|connections\.max\.reauth))?")
 # The settings that change who is trusted, or as whom, besides those that the catalogue marks as
@@ -46,12 +49,12 @@ SECURITY = re.compile(
 SHORT = 8  # choices that fit into a message
 
 
-def wrong_name(kind: str, name: str) -> str | None:
+def wrong_name(kind: str, name: str, metadata: Metadata = "zookeeper") -> str | None:
     """What is wrong with a setting's name; None where `kind` has it."""
     if not NAME.fullmatch(name):  # it could end its line, and begin another
         return "a setting's name has letters, digits, dots, hyphens and underscores alone"
-    known, about = names(kind), catalogue(kind)
-    found = _find(kind, name)
+    known, about = names(kind, metadata), catalogue(kind, metadata)
+    found = _find(known, name)
     if found is not None:
         scope, side = OTHER_SIDE.get(kind, ("", ""))
         if kind in CLIENT_KINDS and found.get("scope") == scope:
@@ -64,17 +67,19 @@ def wrong_name(kind: str, name: str) -> str | None:
     if name in about.plugin_names or name.startswith(about.plugin_prefixes or ("\0",)):
         return None
     what = f"topic setting of {about.version}" if kind == "topic" else f"{about.version} setting"
+    if name in names(kind):
+        return f"no such {what}: Kafka 4 has dropped it; take it out"
     # On a topic, Kafka calls many of a broker's settings by another name.
     here = next((n for n, about in known.items() if about.get("broker_setting") == name), None)
     hint = f"; did you mean {here}?" if here else did_you_mean(name, known)
     return f"no such {what}{hint}"
 
 
-def wrong_value(kind: str, name: str, value: str) -> str | None:
+def wrong_value(kind: str, name: str, value: str, metadata: Metadata = "zookeeper") -> str | None:
     """What is wrong with a value's type or range; None where it fits, or neither is known."""
-    if SECRET.fullmatch(name) and not (kind == "broker" and value.startswith("${")):
+    if SECRET.fullmatch(name) and not (kind in KAFKAS and value.startswith("${")):
         return f"is a secret, and everybody on the machines could read it{BY_FILE.get(kind, '')}"
-    found = _find(kind, name) or {}
+    found = _find(names(kind, metadata), name) or {}
     type_, valid = str(found.get("type")).lower(), str(found.get("valid"))
     if type_ in ("bool", "boolean"):
         return None if value in ("true", "false") else f"must be true or false, is {shown(value)}"
@@ -104,29 +109,29 @@ def wrong_value(kind: str, name: str, value: str) -> str | None:
 
 def unprefixed(kind: str, name: str) -> str:
     """Return the setting that `name` sets: a broker's may have a listener's prefix."""
-    prefix = LISTENER.match(name) if kind == "broker" else None
+    prefix = LISTENER.match(name) if kind in KAFKAS else None
     return name[prefix.end() :] if prefix else name
 
 
-def overrides_security(kind: str, name: str, value: str) -> bool:
+def overrides_security(kind: str, name: str, value: str, metadata: Metadata = "zookeeper") -> bool:
     """Whether a setting changes what `security` decides. One that restates it changes nothing."""
     base = unprefixed(kind, name)
-    entry, _ = catalogue(kind).find(base) or (Entry(base), 1)
+    entry, _ = catalogue(kind, metadata).find(base) or (Entry(base), 1)
     if entry.owned != "security" and not SECURITY.fullmatch(base):
         return False
-    decided = entry.value or names(kind).get(base, {}).get("default")
+    decided = entry.value or names(kind, metadata).get(base, {}).get("default")
     return decided is None or value.lower() != str(decided).lower()
 
 
-def update_mode(name: str) -> str:
+def update_mode(name: str, metadata: Metadata = "zookeeper") -> str:
     """How a broker takes a new value of `name`: "read-only" at a restart, or, while it runs, for
     one broker ("per-broker") or for all ("cluster-wide")."""
-    return str(names("broker").get(name, {}).get("update") or "read-only")
+    return str(names("broker", metadata).get(name, {}).get("update") or "read-only")
 
 
-def default(name: str) -> str:
+def default(name: str, metadata: Metadata = "zookeeper") -> str:
     """Return a broker setting's default; "" if it has none or is unknown."""
-    return str(names("broker").get(name, {}).get("default") or "")
+    return str(names("broker", metadata).get(name, {}).get("default") or "")
 
 
 def whole(value: str) -> int | None:
@@ -134,8 +139,7 @@ def whole(value: str) -> int | None:
     return int(value) if WHOLE_NUMBER.fullmatch(value) else None
 
 
-def _find(kind: str, name: str) -> dict[str, Any] | None:
-    known = names(kind)
+def _find(known: dict[str, dict[str, Any]], name: str) -> dict[str, Any] | None:
     if name in known:
         return known[name]
     patterns = (p for p in known if "*" in p and fnmatch.fnmatchcase(name, p))

@@ -20,6 +20,7 @@ from standfastctl.paths import HOME
 TARGET = HOME / "docs" / "settings.md"
 TITLES = {
     "broker": "Kafka: server.properties",
+    "controller": "KRaft's controllers: controller.properties",
     "zookeeper": "ZooKeeper: zookeeper.properties",
     "topic": "Topics",
     "producer": "Producers: producer.properties",
@@ -28,6 +29,7 @@ TITLES = {
 WHERE = {
     "broker": "kafka.settings",
     "zookeeper": "zookeeper.settings",
+    "controller": "controller.settings",
     "topic": "topics.NAME.settings",
     "producer": "feed.settings",
     "consumer": "consumers.NAME.settings",
@@ -57,6 +59,12 @@ WORDS = {
     "producer_id_int": "`outage_days` and a day, in ms; at most 2147483647",
     "promised_minutes": "`retention_days` + `outage_days`, in minutes",
     "offsets_retention_minutes": "30 days, or twice `retention_days` + `outage_days`, in minutes",
+    "metadata_ms": "`outage_days` and two days, in ms",
+    "metadata_bytes": "256 MiB, and 32 MiB for each of `outage_days` and two days",
+    "node_id": "1000 + the machine's `voter_id`",
+    "controller_port": "PORT",
+    "controller_protocol": "SSL",
+    "controllers": "every controller's ID@ADDRESS:PORT",
     "id": "N",
     "voter_address": "ADDRESS",
     "peer_port": "PORT",

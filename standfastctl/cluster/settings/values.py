@@ -10,10 +10,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from standfastctl.cluster.model import (
+    CONTROLLER_IDS,
     EXTERNAL,
     Cluster,
     Collector,
     Host,
+    Metadata,
     Promise,
     Script,
     Topic,
@@ -21,7 +23,7 @@ from standfastctl.cluster.model import (
     Witness,
 )
 from standfastctl.cluster.settings import disk, record_size
-from standfastctl.cluster.settings.catalogue import Catalogue, catalogue, fill
+from standfastctl.cluster.settings.catalogue import Catalogue, catalogue, fill, is_shared
 from standfastctl.cluster.settings.disk import DAY_MS
 from standfastctl.cluster.settings.protocol import newest
 
@@ -29,6 +31,7 @@ Facts = Mapping[str, object]
 DAY_MINUTES = 24 * 60
 RACK = "broker.rack"
 FEED = "feed"
+SHARED = "As on the brokers"
 OVERRIDES = "Set by the inventory"
 WHEN = {"SASL_SSL": "passwords", EXTERNAL: "external"}  # the catalogue's `when`, by listener
 
@@ -55,13 +58,24 @@ def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Se
     for key, places in (("listeners", bound), ("advertised", advertised)):
         own[key] = ",".join(f"{name}://{at}" for name, at in places.items())
     facts, overrides = {**cluster_facts(cluster), **own}, cluster.kafka.settings
-    rows = _settings(cluster, catalogue("broker"), facts, overrides, "kafka.settings")
+    known = catalogue("broker", cluster.metadata)
+    rows = _settings(cluster, known, facts, overrides, "kafka.settings")
     return [replace(r, risk=cluster.risks.get("hosts")) if r.name == RACK else r for r in rows]
+
+
+def controller_settings(cluster: Cluster, machine: Voter) -> list[Setting]:
+    """Return the controller.properties of `machine`, in file order."""
+    own = {"address": machine.address, "node_id": CONTROLLER_IDS + machine.voter_id}
+    facts, overrides = {**cluster_facts(cluster), **own}, cluster.controller.settings
+    rows = _settings(cluster, catalogue("controller"), facts, overrides, "controller.settings")
+    brokers = broker_settings(cluster, next(iter(cluster.hosts.values())))
+    return rows + [replace(row, section=SHARED) for row in brokers if is_shared(row.name)]
 
 
 def zookeeper_settings(cluster: Cluster, machine: Host | Witness) -> list[Setting]:
     """zookeeper.properties of `machine`, in the order of the file."""
     facts = {**cluster_facts(cluster), "address": machine.address}
+    assert cluster.zookeeper is not None
     overrides = cluster.zookeeper.settings
     return _settings(cluster, catalogue("zookeeper"), facts, overrides, "zookeeper.settings")
 
@@ -152,6 +166,8 @@ def promise_facts(promise: Promise, hosts: int) -> dict[str, object]:
         "producer_id_ms": (promise.outage_days + 1) * DAY_MS,
         "producer_id_int": min((promise.outage_days + 1) * DAY_MS, 2**31 - 1),
         "offsets_retention_minutes": max(30, 2 * days) * DAY_MINUTES,
+        "metadata_ms": (promise.outage_days + 2) * DAY_MS,
+        "metadata_bytes": (promise.outage_days + 2) * 2**25 + 2**28,
         "replication": min(3, hosts),
     }
 
@@ -164,19 +180,24 @@ def cluster_facts(cluster: Cluster) -> dict[str, object]:
         "peer_port": cluster.ports.zookeeper_peer,
         "election_port": cluster.ports.zookeeper_election,
         "zookeeper_connect": cluster.zookeeper_connect,
+        "controller_port": cluster.ports.controller,
+        "controller_protocol": "SSL" if cluster.tls else "PLAINTEXT",
+        "controllers": ",".join(cluster.controllers.values()),
         "cluster": cluster.name,
     }
 
 
-def broker_defaults(facts: Facts, overrides: Mapping[str, str]) -> dict[str, str]:
+def broker_defaults(
+    facts: Facts, overrides: Mapping[str, str], metadata: Metadata = "zookeeper"
+) -> dict[str, str]:
     """Return the brokers' effective values that depend on no machine, in the catalogue's units."""
     values: dict[str, str] = {}
     facts = {"protocol": newest(""), **facts}
-    for entry in catalogue("broker").written:
+    for entry in catalogue("broker", metadata).written:
         if entry.owned is None and entry.value is not None:
             values[entry.name] = fill(entry.value, facts)
     for name, value in overrides.items():
-        found = catalogue("broker").find(name)
+        found = catalogue("broker", metadata).find(name)
         entry_name, unit = (found[0].name, found[1]) if found else (name, 1)
         values[entry_name] = value if unit == 1 else str(int(value) * unit)
     return values

@@ -2,17 +2,32 @@
 # {names in braces} are computed from the inventory. How to read the fields: cluster/settings/catalogue.py.
 # After a change: python -m standfastctl.reference, which writes docs/settings.md.
 file: server.properties
-version: Kafka 3.9.2
+version: {zookeeper: Kafka 3.9.2, kraft: Kafka 4.4.0}
 sections:
   - title: Who this broker is
     settings:
       - name: broker.id
+        only: zookeeper
         value: "{broker_id}"
         owned: hosts.NAME.broker_id
         reason: >-
           The number under which this broker's replicas are known. It is written down for each host
           and never follows from a position in a list: positions shift, and a broker under another's
           number would be taken for an empty one.
+      - name: process.roles
+        only: kraft
+        value: broker
+        owned: metadata
+        reason: >-
+          The controller is a process of its own, so that a broker's crash or restart costs the quorum
+          no vote.
+      - name: node.id
+        only: kraft
+        value: "{broker_id}"
+        owned: hosts.NAME.broker_id
+        reason: >-
+          The number under which this broker's replicas are known. The inventory states it for each
+          host: a broker under another's number would be taken for an empty one.
       - name: broker.rack
         value: "{rack}"
         owned: hosts.NAME.rack
@@ -37,15 +52,41 @@ sections:
         reason: >-
           Where the records lie. The file that Kafka ships says /tmp, which a reboot may empty.
       - name: inter.broker.protocol.version
+        only: zookeeper
         value: "{protocol}"
         reason: >-
           What the brokers speak among themselves. Once it is raised, no older Kafka may come back: it
           may not be able to read what was written since. So an upgrade has two rolls: the first brings
           the new Kafka with the old protocol, the second raises that.
 
+  - title: Where the controllers are
+    settings:
+      - name: controller.quorum.voters
+        only: kraft
+        shared: true
+        value: "{controllers}"
+        owned: hosts, witnesses and ports.controller
+        reason: >-
+          All controllers, by address. The quorum is static: the voters are named here and not in the
+          metadata log, so an operator can narrow it after a majority is lost.
+      - name: controller.listener.names
+        only: kraft
+        shared: true
+        value: CONTROLLER
+        owned: metadata
+        reason: The name of the controllers' listener.
+      - name: listener.security.protocol.map
+        only: kraft
+        value: CONTROLLER:{controller_protocol},PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,EXTERNAL:SSL
+        owned: security
+        reason: >-
+          The protocol of each listener that may exist. EXTERNAL, for a second network, has the
+          certificate, the client authentication and the ACLs of the SSL listener.
+
   - title: What is acknowledged survives
     settings:
       - name: default.replication.factor
+        shared: true
         value: "{replication}"
         reason: Every record lies on three machines.
         limit: {at_least: 2, why: "while its machine is down nothing could be written, and its disk has the only copy"}
@@ -105,6 +146,7 @@ sections:
   - title: What is kept, and how long
     settings:
       - name: delete.topic.enable
+        shared: true
         value: "false"
         reason: >-
           Nobody deletes a topic by a mistyped command, or by a client that nobody knows. To delete
@@ -161,20 +203,69 @@ sections:
   - title: How fast a death is noticed
     settings:
       - name: zookeeper.connect
+        only: zookeeper
         value: "{zookeeper_connect}"
         owned: hosts, witnesses and ports.zookeeper
         reason: All voters of the ensemble, by address, so that any of them may be down.
       - name: zookeeper.session.timeout.ms
+        only: zookeeper
         value: 6000
         reason: >-
           How long a dead broker still leads, and a dead follower still counts as in sync: both stop
           acknowledgements. By default 18000.
       - name: zookeeper.connection.timeout.ms
+        only: zookeeper
         value: 60000
         reason: >-
           A broker that starts while the ensemble is still forming waits for it a minute instead of
           giving up.
         safe: {between: [10000, 600000], why: "a broker that starts with all others would give up before the ensemble has formed"}
+      - name: broker.session.timeout.ms
+        only: kraft
+        shared: true
+        value: 4000
+        reason: >-
+          How long a silent broker still leads, or counts as in sync: both stop acknowledgements. The
+          active controller applies it, and a new one gives every broker a whole new session, so an
+          election adds to it. By default 9000.
+        safe: {at_most: 60000, why: "a dead machine would stop acknowledgements for so long"}
+      - name: broker.heartbeat.interval.ms
+        only: kraft
+        shared: true
+        value: 500
+        reason: >-
+          Also how long a heartbeat waits for its response, and the pause after a failed one. A broker
+          reaches a new active controller up to three intervals after it has heard of it. By default 2000.
+        limit: {at_least: 100, why: "a broker's registration must be committed within one interval"}
+      - name: controller.quorum.request.timeout.ms
+        only: kraft
+        value: 800
+        reason: >-
+          A broker hears of a new active controller only after its fetch from the silent one has timed
+          out, and it has asked a random voter. With the default, 2000, two such rounds outlast the
+          session, and a live broker is fenced.
+        limit: {at_least: 600, why: "the active controller holds an idle fetch for 500 ms"}
+      - name: socket.connection.setup.timeout.ms
+        only: kraft
+        value: 250
+        reason: >-
+          The random voter may be the dead one again. A failed connection ends that round early, and
+          excludes it from the next choice. This covers TCP alone, not the TLS handshake. By default 10000.
+        safe: {at_most: 1000, why: "a broker could wait for a dead controller until it is fenced"}
+      - name: socket.connection.setup.timeout.max.ms
+        only: kraft
+        value: 500
+        reason: >-
+          That timeout doubles with each failure, up to this. Raise it if a round trip between two
+          machines can take 400 ms. By default 30000.
+        limit: {at_least: 100, why: "no connection to another machine could be relied on"}
+      - name: controller.socket.timeout.ms
+        only: kraft
+        value: 3000
+        reason: >-
+          How long a change of the ISR, or a forwarded admin request, waits for a silent controller
+          before it goes to the new one. By default 30000.
+        safe: {between: [1000, 30000], why: "requests would be repeated at each short pause, or wait for a dead controller for so long"}
       - name: replica.lag.time.max.ms
         value: 10000
         reason: >-
@@ -204,12 +295,14 @@ sections:
           Set it to the number of cores of your hosts.
         safe: {between: [1, 64], why: "more threads than cores take longer"}
       - name: leader.imbalance.check.interval.seconds
+        shared: true
         value: 15
         reason: >-
           A broker that came back leads its share again within 15 s. By default the controller looks
           every 300 s, and for so long the two others carry its load.
         safe: {between: [5, 300], why: "a broker that came back would not lead again for so long, or the controller would do little else"}
       - name: leader.imbalance.per.broker.percentage
+        only: zookeeper
         value: 0
         reason: >-
           Every leadership goes back to its preferred replica. With the default, 10, a broker may go
@@ -257,56 +350,80 @@ sections:
         owned: security
         reason: Whose certificates count, those of the cluster and of the applications. The system's own authorities do not.
       - name: zookeeper.ssl.client.enable
+        only: zookeeper
         value: "true"
         since: BROKERS_ACCEPT
         owned: security
         reason: ZooKeeper takes nothing else.
       - name: zookeeper.clientCnxnSocket
+        only: zookeeper
         value: org.apache.zookeeper.ClientCnxnSocketNetty
         since: BROKERS_ACCEPT
         owned: security
         reason: ZooKeeper's default client cannot do TLS.
       - name: zookeeper.ssl.protocol
+        only: zookeeper
         value: TLSv1.3
         since: BROKERS_ACCEPT
         owned: security
         reason: By default the client offers TLS 1.2 alone, and the voters take 1.3 alone.
       - name: zookeeper.ssl.keystore.type
+        only: zookeeper
         value: PEM
         since: BROKERS_ACCEPT
         owned: security
         reason: As above.
       - name: zookeeper.ssl.keystore.location
+        only: zookeeper
         value: /etc/standfast/identity/kafka/identity.pem
         since: BROKERS_ACCEPT
         owned: security
         reason: The same identity.
       - name: zookeeper.ssl.truststore.type
+        only: zookeeper
         value: PEM
         since: BROKERS_ACCEPT
         owned: security
         reason: As above.
       - name: zookeeper.ssl.truststore.location
+        only: zookeeper
         value: /etc/standfast/identity/kafka/ca.crt
         since: BROKERS_ACCEPT
         owned: security
         reason: A voter's certificate is the cluster's own. One of an application's could pass for a voter otherwise.
       - name: zookeeper.set.acl
+        only: zookeeper
         value: "true"
         since: BROKERS_CLOSED
         owned: security
         reason: What a broker writes into ZooKeeper, the brokers alone may change.
       - name: authorizer.class.name
+        only: zookeeper
         value: kafka.security.authorizer.AclAuthorizer
         since: BROKERS_ACCEPT
         owned: security
         reason: By default whoever connects may do everything.
+      - name: listener.name.controller.ssl.truststore.location
+        only: kraft
+        value: /etc/standfast/identity/kafka/ca.crt
+        since: BROKERS_ACCEPT
+        owned: security
+        reason: A controller's certificate is the cluster's own. An application's could pass for one otherwise.
+      - name: authorizer.class.name
+        only: kraft
+        shared: true
+        value: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+        since: BROKERS_ACCEPT
+        owned: security
+        reason: By default whoever connects may do everything. The controllers check what brokers forward.
       - name: allow.everyone.if.no.acl.found
+        shared: true
         value: "false"
         since: BROKERS_ACCEPT
         owned: security
         reason: What no rule allows is denied. This is the default, said aloud.
       - name: super.users
+        only: zookeeper
         value: "User:CN=kafka,O={cluster};User:CN=operator,O={cluster}"
         since: BROKERS_CLOSED
         owned: security
@@ -314,10 +431,20 @@ sections:
           The brokers and the operator may do everything. An application may do what follows from its
           entry in the inventory. Each name has the cluster's in it: a certificate of any other one
           is nobody's here.
+      - name: super.users
+        only: kraft
+        shared: true
+        value: "User:CN=kafka,O={cluster};User:CN=kafka-controller,O={cluster};User:CN=operator,O={cluster}"
+        since: BROKERS_CLOSED
+        owned: security
+        reason: >-
+          Brokers, controllers and the operator may do everything, even before the ACLs have been read
+          from the metadata log. An application may do what follows from its entry in the inventory.
 
   - title: While fab secure moves the cluster to TLS
     settings:
       - name: super.users
+        only: zookeeper
         value: "User:CN=kafka,O={cluster};User:CN=operator,O={cluster};User:ANONYMOUS"
         since: BROKERS_ACCEPT
         before: BROKERS_CLOSED
@@ -329,6 +456,7 @@ sections:
   - title: The listener for a second network
     settings:
       - name: listener.security.protocol.map
+        only: zookeeper
         value: PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,EXTERNAL:SSL
         when: external
         owned: hosts.NAME.address and ports.kafka
@@ -346,10 +474,17 @@ sections:
           They have a port of their own, with TLS as well. Neither they nor the brokers ever send the
           password itself.
       - name: listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config
+        only: zookeeper
         value: org.apache.kafka.common.security.scram.ScramLoginModule required;
         when: passwords
         owned: applications.NAME.password_file
         reason: The brokers look each user up in ZooKeeper, where none but they and the operator may read it.
+      - name: listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config
+        only: kraft
+        value: org.apache.kafka.common.security.scram.ScramLoginModule required;
+        when: passwords
+        owned: applications.NAME.password_file
+        reason: The brokers look each user up in the metadata log, which none but the super users may read.
       - name: connections.max.reauth.ms
         value: "600000"
         when: passwords
@@ -361,24 +496,46 @@ sections:
 # Checked when an inventory sets them, though Standfast leaves them to Kafka's defaults.
 also_checked:
   - name: node.id
+    only: zookeeper
     owned: hosts.NAME.broker_id
   - name: log.dir
     owned: the layout of the hosts
   - name: inter.broker.listener.name
     owned: hosts.NAME.address and ports.kafka
   - name: process.roles
+    only: zookeeper
     owned: "Standfast itself: these brokers run on ZooKeeper"
   - name: controller.quorum.voters
+    only: zookeeper
     owned: "Standfast itself: these brokers run on ZooKeeper"
   - name: controller.quorum.bootstrap.servers
+    only: zookeeper
     owned: "Standfast itself: these brokers run on ZooKeeper"
   - name: controller.listener.names
+    only: zookeeper
     owned: "Standfast itself: these brokers run on ZooKeeper"
   - name: zookeeper.metadata.migration.enable
+    only: zookeeper
     owned: "Standfast itself: these brokers run on ZooKeeper"
+  - {name: broker.id, only: kraft, owned: hosts.NAME.broker_id}
+  - {name: metadata.log.dir, only: kraft, owned: the layout of the hosts}
+  - {name: cordoned.log.dirs, only: kraft, owned: the layout of the hosts}
+  - {name: early.start.listeners, only: kraft, owned: security}
+  - {name: controller.quorum.bootstrap.servers, only: kraft, owned: "Standfast itself: the quorum is static"}
+  - {name: controller.quorum.auto.join.enable, only: kraft, owned: "Standfast itself: the quorum is static"}
+  - {name: num.partitions, only: kraft, shared: true}
+  - {name: create.topic.policy.class.name, only: kraft, shared: true}
+  - {name: alter.config.policy.class.name, only: kraft, shared: true}
+  - name: share.coordinator.state.topic.replication.factor
+    only: kraft
+    safe: {at_least: 3, why: "a machine's death could lose what share groups have acknowledged"}
+  - name: share.coordinator.state.topic.min.isr
+    only: kraft
+    safe: {at_least: 2, why: "what a share group has acknowledged could lie on one machine only"}
   - name: controlled.shutdown.enable
     safe: {equals: "true", why: "a broker that stops without handing over its leaders makes producers wait for its session to end"}
   - name: offsets.commit.required.acks
+    only: zookeeper
     safe: {equals: -1, why: "a group's position could be acknowledged before its replicas have it"}
   - name: group.min.session.timeout.ms
     safe: {at_most: 6000, why: "Standfast's consumers join with a session of 6000 ms and would be refused"}
@@ -397,8 +554,10 @@ also_checked:
   - name: num.replica.fetchers
     safe: {between: [1, 16], why: "each one is a thread and a connection to every other broker"}
   - name: remote.log.storage.system.enable
+    shared: true
     safe: {equals: "false", why: "records that were moved to a remote store are outside of what Standfast guards"}
   - name: auto.leader.rebalance.enable
+    shared: true
     safe: {equals: "true", why: "a broker that came back would lead nothing until somebody sees to it"}
   - name: log.cleaner.threads
     safe: {between: [1, 16], why: "without one the groups' positions would grow for ever"}

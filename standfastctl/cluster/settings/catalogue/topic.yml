@@ -2,7 +2,7 @@
 # {names in braces} are the brokers' own values: a topic holds them itself, so that a change of a
 # broker's default while it runs cannot take them away. How to read the fields: cluster/settings/catalogue.py.
 file: the topic's own settings
-version: Kafka 3.9.2
+version: {zookeeper: Kafka 3.9.2, kraft: Kafka 4.4.0}
 sections:
   - title: What is acknowledged survives
     settings:

@@ -6,26 +6,30 @@ from pathlib import Path
 
 import pytest
 
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Metadata
 from standfastctl.cluster.settings import legal, record_size
 from standfastctl.cluster.settings.catalogue import KINDS, catalogue, names
 from standfastctl.cluster.settings.values import (
     Setting,
     broker_settings,
     consumer_settings,
+    controller_settings,
     producer_settings,
     topic_settings,
     zookeeper_settings,
 )
-from tests.unit.inventory_base import loaded
+from tests.unit.inventory_base import KRAFT, loaded
 
 
 def every_setting(cluster: Cluster) -> dict[str, list[Setting]]:
     """The settings of each kind, of the first host, topic and consumer."""
     host = cluster.hosts["kafka1"]
+    voter = {"controller": controller_settings(cluster, host)}
+    if cluster.metadata == "zookeeper":
+        voter = {"zookeeper": zookeeper_settings(cluster, host)}
     return {
         "broker": broker_settings(cluster, host),
-        "zookeeper": zookeeper_settings(cluster, host),
+        **voter,
         "topic": topic_settings(cluster, cluster.topics["trades"]),
         "producer": producer_settings(cluster),
         "consumer": consumer_settings(cluster, cluster.consumers["collector"]),
@@ -36,37 +40,44 @@ def values(rows: list[Setting]) -> dict[str, str]:
     return {row.name: row.value for row in rows}
 
 
-@pytest.mark.parametrize("kind", KINDS)
+EVERY = [(kind, "zookeeper") for kind in KINDS if kind != "controller"]
+EVERY += [(kind, "kraft") for kind in ("broker", "controller", "topic")]
+
+
+@pytest.mark.parametrize(("kind", "mode"), EVERY)
 def test_every_setting_has_a_legal_name_a_legal_value_and_a_reason(
-    tmp_path: Path, kind: str
+    tmp_path: Path, kind: str, mode: Metadata
 ) -> None:
-    rows = every_setting(loaded(tmp_path))[kind]
+    rows = every_setting(loaded(tmp_path, KRAFT if mode == "kraft" else ""))[kind]
     assert len(rows) >= 7
     assert len(values(rows)) == len(rows), "a name twice"
     for row in rows:
-        assert legal.wrong_name(kind, row.name) is None
+        assert legal.wrong_name("broker" if kind == "controller" else kind, row.name, mode) is None
         assert (row.name, row.value) == ("acks", "all") or not legal.wrong_value(
-            kind, row.name, row.value
+            kind, row.name, row.value, mode
         ), row
         assert row.reason.endswith("."), row
         assert row.section
         assert "{" not in row.name + row.value + row.reason, row
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_every_name_and_rule_of_the_catalogue_is_about_a_setting_that_exists(kind: str) -> None:
-    for entry in catalogue(kind).entries:
+@pytest.mark.parametrize(("kind", "mode"), EVERY)
+def test_every_name_and_rule_of_the_catalogue_is_about_a_setting_that_exists(
+    kind: str, mode: Metadata
+) -> None:
+    for entry in catalogue(kind, mode).entries:
         for name in (entry.name.replace("{id}", "1"), *entry.aliases):
-            assert legal.wrong_name(kind, name) is None, name
+            assert legal.wrong_name(kind, name, mode) is None, name
         for rule in filter(None, (entry.safe, entry.limit)):
             assert rule.why, entry.name
             assert rule.kind in ("equals", "one_of", "at_least", "at_most", "between", "with")
         if entry.section is None:
-            assert entry.owned or entry.safe or entry.limit, entry.name
+            assert entry.owned or entry.safe or entry.limit or entry.shared, entry.name
 
 
 def test_sections_are_not_torn_apart(tmp_path: Path) -> None:
-    for rows in every_setting(loaded(tmp_path)).values():
+    modes = every_setting(loaded(tmp_path)), every_setting(loaded(tmp_path, KRAFT))
+    for rows in (rows for of in modes for rows in of.values()):
         sections = [row.section for row in rows]
         order = list(dict.fromkeys(sections))
         assert sections == sorted(sections, key=order.index)
@@ -231,8 +242,8 @@ def test_who_plans_a_change_learns_which_settings_need_a_restart() -> None:
     assert set(names("topic")) >= {"min.insync.replicas", "retention.ms"}
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_each_setting_that_is_written_has_a_safe_range(kind: str) -> None:
+@pytest.mark.parametrize(("kind", "mode"), EVERY)
+def test_each_setting_that_is_written_has_a_safe_range(kind: str, mode: Metadata) -> None:
     """And what Standfast writes itself lies in it (every inventory of these tests is loaded)."""
     free = {"admin.enableServer", "inter.broker.protocol.version", "ssl.allow.san.changes"}
     free |= {"learner.closeSocketAsync", "leader.closeSocketAsync"}  # either value loses nothing
@@ -242,7 +253,7 @@ def test_each_setting_that_is_written_has_a_safe_range(kind: str) -> None:
     }  # cluster/inventory/check_combinations.py
     assert [
         entry.name
-        for entry in catalogue(kind).written
+        for entry in catalogue(kind, mode).written
         if not (entry.owned or entry.safe or entry.limit or entry.name in free)
     ] == []
 
