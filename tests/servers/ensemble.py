@@ -48,12 +48,34 @@ def local(cluster: Cluster, number: int = 0) -> Cluster:
     )
 
 
-class Ensemble:
-    """The voters that run, by their machines' names."""
+class Processes:
+    """The servers that run in a folder, by name."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.running: dict[str, subprocess.Popen[bytes]] = {}
+
+    def stop(self, name: str) -> None:
+        """End a voter or a broker, if it runs."""
+        if process := self.running.pop(name, None):
+            process.kill()
+            process.wait()
+
+    def _identified(self, cluster: Cluster, name: str, text: str) -> str:
+        """The text of a server's settings with the identities that a host has, where it has any."""
+        folder = self.folder / "identity" / name
+        if cluster.security and not folder.exists():
+            signs = authority.of(cluster)
+            for identity in identities.of_machine(cluster, cluster.nodes[name]):
+                authority.write(folder / identity.name, signs.files(identity))
+        return text.replace(IDENTITIES, str(folder))
+
+
+class Ensemble(Processes):
+    """The voters that run, by their machines' names."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
         shutil.unpack_archive(ARCHIVE, folder / "zookeeper")
 
     def start(self, cluster: Cluster, name: str, first: bool = False) -> None:
@@ -75,12 +97,6 @@ class Ensemble:
                 [*command, str(home / "zookeeper.properties")], stdout=out, stderr=out, cwd=home
             )
 
-    def stop(self, name: str) -> None:
-        """End a voter or a broker, if it runs."""
-        if process := self.running.pop(name, None):
-            process.kill()
-            process.wait()
-
     def provider(self, cluster: Cluster) -> list[str]:
         """The options with which Java takes the native crypto provider, as a host's unit has them.
         Its jar is in crypto/libs of the folder from then on.
@@ -100,15 +116,6 @@ class Ensemble:
         if server not in cluster.native_crypto(name):
             return ["-cp", jars]
         return [*self.provider(cluster), "-cp", f"{jars}:{self.folder}/crypto/libs/*"]
-
-    def _identified(self, cluster: Cluster, name: str, text: str) -> str:
-        """The text of a server's settings with the identities that a host has, where it has any."""
-        folder = self.folder / "identity" / name
-        if cluster.security and not folder.exists():
-            signs = authority.of(cluster)
-            for identity in identities.of_machine(cluster, cluster.nodes[name]):
-                authority.write(folder / identity.name, signs.files(identity))
-        return text.replace(IDENTITIES, str(folder))
 
 
 class Servers(Ensemble):

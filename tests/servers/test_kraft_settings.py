@@ -1,0 +1,53 @@
+"""Kafka 4 takes the settings that are rendered for KRaft, and the right server acts on each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.security import identities
+from standfastctl.connect import authority
+from tests.servers import kraft
+from tests.servers.ensemble import PATIENCE
+
+
+@pytest.fixture(scope="module")
+def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    folder = tmp_path_factory.mktemp("kraft")
+    own = {"delete.topic.enable": "false", "num.partitions": "2"}
+    cluster = kraft.cluster(authority=folder / "authority", settings=own)
+    with kraft.Servers(folder) as servers:
+        servers.start(cluster)
+        yield cluster
+
+
+def admin(cluster: Cluster, identity: identities.Identity, folder: Path) -> AdminClient:
+    authority.write(folder, authority.of(cluster).files(identity))
+    own = str(folder / identities.OWN)
+    tls = {"ssl.ca.location": str(folder / identities.SERVERS), "ssl.key.location": own}
+    tls |= {"ssl.certificate.location": own, "security.protocol": "SSL", "log_level": "0"}
+    return AdminClient({"bootstrap.servers": cluster.bootstrap, **tls})
+
+
+def refusal(futures) -> int:
+    with pytest.raises(KafkaException) as raised:
+        next(iter(futures.values())).result(PATIENCE)
+    return raised.value.args[0].code()
+
+
+def test_the_controller_creates_and_keeps_topics_as_the_brokers_settings_say(secured, tmp_path):
+    client = admin(secured, identities.operator(secured), tmp_path / "operator")
+    client.create_topics([NewTopic("kept")])["kept"].result(PATIENCE)
+    kraft.until(lambda: "kept" not in client.list_topics(timeout=PATIENCE).topics)
+    assert len(client.list_topics(timeout=PATIENCE).topics["kept"].partitions) == 2
+    assert refusal(client.delete_topics(["kept"])) == KafkaError.TOPIC_DELETION_DISABLED
+
+
+def test_the_controller_denies_what_a_broker_forwards_for_an_application(secured, tmp_path):
+    client = admin(secured, identities.application(secured, "feed"), tmp_path / "feed")
+    assert refusal(client.create_topics([NewTopic("own")])) == KafkaError.TOPIC_AUTHORIZATION_FAILED
