@@ -94,13 +94,17 @@ consumers/standfast/ensemble/command.py:
   tests: [standfast/ensemble/test_ensemble]
   without:
     - why: ZooKeeper's data are copied before an ensemble is narrowed.
-      text: "{_copy(places) or 'nowhere: there are none'}"
-      becomes: nowhere
+      text: copy = _copy(places.home, voter.folders)
+      becomes: copy = None
+
+consumers/standfast/ensemble/zookeeper.py:
+  tests: [standfast/ensemble/test_ensemble]
+  without:
     - why: A quorum of one begins an epoch of its own.
       text: '"standaloneEnabled=false",'
       becomes: ''
     - why: A voter that comes back gets its leader's data, not a mixture.
-      text: put_aside(place, places.home, f"{to}/{place.parent.name}")
+      text: put_aside(place, self._places.home, f"{to}/{place.parent.name}")
       becomes: place
 
 standfastctl/tasks/recovery/last_stand.py:

@@ -1,1 +1,1 @@
-"""`standfast ensemble`: ZooKeeper with the voters that are left, and back."""
+"""`standfast ensemble`: the quorum with the voters that are left, and back."""

@@ -1,4 +1,4 @@
-"""A ZooKeeper ensemble narrowed to the voters that are left, on one of their machines.
+"""A quorum narrowed to the voters that are left, on one of their machines.
 
   standfast ensemble look                what this voter is, holds and runs with, as JSON
   standfast ensemble narrow --record …   copy its data, and run with the record's voters alone
@@ -6,7 +6,8 @@
   standfast ensemble wipe                put its data aside: it starts empty, gets its leader's
   standfast ensemble whole               run with the inventory's voters again from its next start
 
-Root runs it, for `fab last-stand` and `fab rejoin`.
+Root runs it, for `fab last-stand` and `fab rejoin`. With KRaft, --service kafka-controller comes
+first.
 """
 
 from __future__ import annotations
@@ -17,25 +18,32 @@ import shutil
 import subprocess
 import syslog
 import time
+from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
-from standfast.clients import read_properties
 from standfast.ensemble import ensemble
-from standfast.ensemble.ensemble import PROPERTIES, RECORD, Places, Record, voter
+from standfast.ensemble.ensemble import RECORD, Places, Record, Voter
+from standfast.ensemble.zookeeper import ZooKeeper
 from standfast.errors import Failure, UserError
-from standfast.on_disk.aside import STAMP, put_aside
+from standfast.on_disk.aside import STAMP
+from standfast.servers import questions
 
 if TYPE_CHECKING:
     import argparse
+    from collections.abc import Callable, Sequence
 
-UNIT = "zookeeper.service"
+VOTERS: dict[str, Callable[[Places], Voter]] = {"zookeeper": ZooKeeper}
+HEARD = 1.0  # seconds for a machine to answer or refuse at a port
 STOPPED = 90.0  # seconds for systemd to stop a voter
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast ensemble`."""
+    parser.add_argument(
+        "--service", choices=VOTERS, default="zookeeper", help="the voters' service"
+    )
     kinds = parser.add_subparsers(
         dest="what", required=True, metavar="look|narrow|leave-out|wipe|whole"
     )
@@ -52,6 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     wipe_ = kinds.add_parser("wipe", help="put its data aside")
     begin = "let it vote though it is empty: its only partner has the tree, and cannot elect alone"
     wipe_.add_argument("--vote", action="store_true", help=begin)
+    wipe_.add_argument("--cluster-id", default="", metavar="ID", help="format it for this cluster")
     kinds.add_parser("whole", help="run with all voters again, from the next start on")
 
 
@@ -59,7 +68,7 @@ def run(args: argparse.Namespace) -> int:
     """Do what was asked; returns 0. Raises UserError, Failure."""
     os.umask(0o022)  # the voter and the guardian are not root, and must read these files
     try:
-        return _run(args, ensemble.Places())
+        return _run(args, Places.of(args.service))
     except OSError as error:  # a full disk, say
         raise Failure("ensemble", str(error)) from error
 
@@ -67,7 +76,7 @@ def run(args: argparse.Namespace) -> int:
 def _run(args: argparse.Namespace, places: Places) -> int:
     if args.what == "look":
         others = [other for other in args.others.split(",") if other]
-        print(json.dumps(ensemble.look(places, args.after, args.at, others)))
+        print(json.dumps(look(places, args.after, args.at, others)))
     elif args.what == "narrow":
         try:
             record = Record.load(args.record)
@@ -77,26 +86,48 @@ def _run(args: argparse.Namespace, places: Places) -> int:
     elif args.what == "leave-out":
         ensemble.leave_out(places)
     elif args.what == "wipe":
-        print(json.dumps({"aside": str(wipe(places, args.vote) or "")}))
+        print(json.dumps({"aside": str(wipe(places, args.vote, args.cluster_id) or "")}))
     else:
         whole(places)
     return 0
 
 
+def look(
+    places: Places, after: int | None = None, at: int | None = None, others: Sequence[str] = ()
+) -> dict[str, Any]:
+    """Return Voter.look with "id", "record" ({…} or null) and "hears": the `others` ("host:port")
+    whose machine accepts or refuses a connection. Raises Failure if the data cannot be read.
+    """
+    voter, record = VOTERS[places.service](places), places.record()
+    try:
+        state = voter.look(after, at)
+    except OSError as error:
+        raise Failure(str(places.home), f"cannot be read: {error}") from error
+    hears = questions.machines_that_answer(others, HEARD)
+    return {
+        "id": voter.number(),
+        "record": asdict(record) if record else None,
+        **state,
+        "hears": hears,
+    }
+
+
 def narrow(places: Places, record: Record) -> None:
     """Start the voter anew, with the record's voters alone. Raises UserError, Failure."""
-    settings = places.settings()
-    number, known = voter(settings), _numbers(settings)
+    voter, unit = VOTERS[places.service](places), f"{places.service}.service"
+    number, known = voter.number(), voter.known()
     if number not in record.voters:
         raise UserError("--record", f"this is voter {number}, and not one of {record.voters}")
     if unknown := set(record.voters) - known:
         raise UserError("--record", f"no such voter: {', '.join(map(str, sorted(unknown)))}")
     there = places.record()
     if there is None or there.since != record.since:
-        _systemctl("stop", UNIT)
-        _say(f"ensemble: its data were copied to {_copy(places) or 'nowhere: there are none'}")
-    properties = places.narrowed / PROPERTIES
-    textfile.write(properties, narrowed(places, record))
+        _systemctl("stop", unit)
+        copy = _copy(places.home, voter.folders)
+        _say(f"ensemble: its data were copied to {copy or 'nowhere: there are none'}")
+        voter.begin(record)
+    properties = places.narrowed / voter.file
+    textfile.write(properties, _narrowed(voter, record))
     textfile.write(places.narrowed / RECORD, record.dump())
     textfile.write(
         places.dropin,
@@ -106,73 +137,51 @@ def narrow(places: Places, record: Record) -> None:
     )
     places.left_out.unlink(missing_ok=True)
     _systemctl("daemon-reload")
-    _systemctl("restart", "--no-block", UNIT)
+    _systemctl("restart", "--no-block", unit)
     voters = " ".join(map(str, record.voters))
-    _say(f"alarm ensemble: ZooKeeper's ensemble is narrowed to the voters {voters}", crit=True)
+    _say(f"alarm ensemble: {voter.title} is narrowed to the voters {voters}", crit=True)
 
 
-def narrowed(places: Places, record: Record) -> str:
-    """The voter's settings file with the record's voters alone, at their staged addresses: a
-    machine that replaces another may have a new one, and no roll runs while this lasts.
-    """
-    lines = (places.set / PROPERTIES).read_text(encoding="utf-8").splitlines()
-    settings, staged = places.settings(), places.set.with_name("staged") / PROPERTIES
-    settings |= read_properties(staged) if staged.exists() else {}
-    kept = [line for line in lines if not line.startswith("server.")]
-    kept += [f"server.{n}={settings[f'server.{n}']}" for n in record.voters]
+def _narrowed(voter: Voter, record: Record) -> str:
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(record.since))
     head = [
         f"# A last stand since {since}, by {record.by}: the voters that are left, alone.",
         "# `standfastctl rejoin HOST` brings the others back, one at a time, "
         "and removes this file at last.",
-        "# A quorum of one must begin an epoch of its own, as any other does.",
-        "standaloneEnabled=false",
-        "",
     ]
-    return "\n".join([*head, *kept]) + "\n"
+    return "\n".join([*head, *voter.narrowed(record.voters)]) + "\n"
 
 
-def wipe(places: Places, vote: bool = False) -> Path | None:
-    """Stop the voter and move its data aside. Returns their new folder (the snapshots' folder, if
-    snapshots and log are on different disks), or None if it had no data.
-
-    An empty voter does not vote (db.autocreate=false): empty ones could elect an empty tree. With
-    `vote` it votes once, which is safe only where every other voter of its ensemble has the tree.
+def wipe(places: Places, vote: bool = False, cluster: str = "") -> Path | None:
+    """Stop the voter and move its data aside, as Voter.wipe says. Returns their new folder (the
+    snapshots' folder, if snapshots and log are on different disks), or None if it had no data.
     """
-    _systemctl("stop", UNIT)
-    # As the gate does: the snapshots first, and each on its own file system.
-    to = f"before-rejoin-{time.strftime(STAMP)}"
-    moved = [
-        put_aside(place, places.home, f"{to}/{place.parent.name}")
-        for place in (places.data, places.log)
-        if place.exists()
-    ]
+    _systemctl("stop", f"{places.service}.service")
+    moved = VOTERS[places.service](places).wipe(
+        f"before-rejoin-{time.strftime(STAMP)}", vote, cluster
+    )
     if moved:
         os.sync()
         where = " and ".join(map(str, moved))
         _say(f"ensemble: its data were moved to {where}; it gets its leader's")
-    if vote:
-        word = places.home / "log" / "initialize"  # ZooKeeper removes it as it starts
-        word.touch()
-        shutil.chown(word, "zookeeper", "zookeeper")
     return moved[0].parent if moved else None
 
 
 def whole(places: Places) -> None:
     """Remove the record of the narrowing. No restart: the voter runs with all voters already."""
-    there = places.record() is not None
-    files = (places.dropin, places.narrowed / RECORD, places.narrowed / PROPERTIES)
+    voter, there = VOTERS[places.service](places), places.record() is not None
+    files = (places.dropin, places.narrowed / RECORD, places.narrowed / voter.file)
     for path in (*files, places.left_out):
         path.unlink(missing_ok=True)
     _systemctl("daemon-reload")
     if there:
-        _say("over ensemble: ZooKeeper's ensemble is the inventory's again", crit=True)
+        _say(f"over ensemble: {voter.title} is the inventory's again", crit=True)
 
 
-def _copy(places: Places) -> Path | None:
+def _copy(home: Path, folders: Sequence[Path]) -> Path | None:
     """Copy the data (not myid) to a new folder beside them. Returns it; None without data."""
-    to = places.home / f"before-last-stand-{time.strftime(STAMP)}"
-    for place in (places.data, places.log):
+    to = home / f"before-last-stand-{time.strftime(STAMP)}"
+    for place in folders:
         if place.exists():
             (to / place.parent.name).mkdir(parents=True, exist_ok=True, mode=0o750)
             shutil.copytree(place, to / place.parent.name / place.name)
@@ -180,11 +189,6 @@ def _copy(places: Places) -> Path | None:
         return None
     os.sync()
     return to
-
-
-def _numbers(settings: dict[str, str]) -> set[int]:
-    names = (n.removeprefix("server.") for n in settings if n.startswith("server."))
-    return {int(name) for name in names if name.isdigit()}
 
 
 def _say(line: str, crit: bool = False) -> None:

@@ -9,21 +9,20 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from standfast import textfile
 from standfast.clients import read_properties
-from standfast.errors import Failure, UserError
-from standfast.on_disk import layout, zookeeper
+from standfast.errors import Failure
+from standfast.on_disk import layout
 from standfast.servers import questions
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-PROPERTIES = "zookeeper.properties"
+HOMES = {"zookeeper": layout.ZOOKEEPER, "kafka-controller": layout.CONTROLLER}
 RECORD = "record.json"
 ANSWER = 2.0  # seconds for a voter's answer
-HEARD = 1.0  # seconds for a machine to answer or refuse at a port
 
 
 @dataclass(frozen=True)
@@ -61,16 +60,15 @@ class Places:
     narrowed: Path = layout.NARROWED
     dropin: Path = layout.UNITS / "zookeeper.service.d/ensemble.conf"
     home: Path = layout.ZOOKEEPER
+    service: str = "zookeeper"
 
-    @property
-    def data(self) -> Path:
-        """The snapshots."""
-        return self.home / "data" / "version-2"
-
-    @property
-    def log(self) -> Path:
-        """The transactions."""
-        return self.home / "log" / "version-2"
+    @classmethod
+    def of(cls, service: str) -> Places:
+        """The places of the voters' `service`, a key of HOMES."""
+        dropin = layout.UNITS / f"{service}.service.d/ensemble.conf"
+        return cls(
+            layout.SETS / service / "current", layout.NARROWED, dropin, HOMES[service], service
+        )
 
     @property
     def left_out(self) -> Path:
@@ -94,79 +92,51 @@ class Places:
         record = self.record()
         return frozenset(record.voters if record and number in record.voters else ()) - {number}
 
-    def settings(self) -> dict[str, str]:
-        """The inventory's settings of this voter. Raises UserError."""
-        return read_properties(self.set / PROPERTIES)
+    def staged(self, file: str) -> dict[str, str]:
+        """The settings in a `file` of the staged set; {} if there is none. Raises UserError."""
+        path = self.set.with_name("staged") / file
+        return read_properties(path) if path.exists() else {}
 
 
-def look(
-    places: Places,
-    after: int | None = None,
-    at: int | None = None,
-    others: Sequence[str] = (),
-) -> dict[str, Any]:
-    """Return the state of this voter. Raises Failure if its data cannot be read.
+class Voter(Protocol):
+    """What narrowing needs of this machine's voter. Methods raise UserError and OSError."""
 
-    "id"; "record": {…} or null; "mode": "leader", "follower", or "" if it does not serve;
-    "members": the voters it serves with; "holds": whether it has data; "fault": why the data are
-    unusable; "epoch" and "zxid": the last in its data; "logged": the last zxid in its log (-1:
-    none); "at": the checksum of transaction `at`, null if no log holds it; "changes": the changes
-    after `after`; "hears": the `others` ("host:port") whose machine accepts or refuses a
-    connection.
-    """
-    settings, record = places.settings(), places.record()
-    number = voter(settings)
-    address = (
-        f"{own_address(settings)}:{settings.get('clientPort') or settings['secureClientPort']}"
-    )
-    try:
-        mode = questions.zookeeper_mode(address, ANSWER)
-        members = sorted(questions.zookeeper_members(address, ANSWER))
-    except OSError:
-        mode, members = "", []
-    try:
-        fault = zookeeper.fault(places.data, places.log)
-        zxid, logged = zookeeper.last(places.data, places.log), zookeeper.logged(places.log)
-        there = None if at is None else zookeeper.checksum(places.log, at)
-        changes = [] if after is None else zookeeper.changes(places.log, after)
-    except OSError as error:
-        raise Failure(str(places.home), f"cannot be read: {error}") from error
-    return {
-        "id": number,
-        "record": asdict(record) if record else None,
-        "mode": mode,
-        "members": members,
-        "holds": zxid >= 0,
-        "fault": fault,
-        "epoch": _epoch(places),
-        "zxid": zxid,
-        "logged": logged,
-        "at": there,
-        "changes": changes,
-        "hears": questions.machines_that_answer(others, HEARD),
-    }
+    title: str  # of its quorum, in a sentence
+    file: str  # the name of its settings in a set
+    folders: tuple[Path, ...]  # its data
 
+    def number(self) -> int:
+        """Its voter's number."""
 
-def own_address(settings: dict[str, str]) -> str:
-    """Where a voter listens for its clients, with TLS or without."""
-    return settings.get("clientPortAddress") or settings.get("secureClientPortAddress", "")
+    def known(self) -> set[int]:
+        """The numbers of the inventory's voters."""
 
+    def narrowed(self, voters: Sequence[int]) -> list[str]:
+        """The lines of its settings with these voters alone, at their staged addresses: a machine
+        that replaces another may have a new one, and no roll runs while a last stand lasts.
+        """
 
-def voter(settings: dict[str, str]) -> int:
-    """A voter's number: the one of its own address."""
-    own = own_address(settings)
-    for name, value in settings.items():
-        if name.startswith("server.") and value.partition(":")[0] == own:
-            return int(name.removeprefix("server."))
-    raise UserError(PROPERTIES, f"names no voter at {own or 'its own address'}")
+    def begin(self, record: Record) -> None:
+        """Prepare the stopped voter's data for a last stand that it was not part of."""
 
+    def wipe(self, to: str, vote: bool, cluster: str) -> list[Path]:
+        """Move the stopped voter's data to the folder `to` in its home, and return where they are.
 
-def _epoch(places: Places) -> int:
-    """Return the last epoch in which the voter followed or led; -1 for none."""
-    try:
-        return int((places.data / "currentEpoch").read_text())
-    except (OSError, ValueError):
-        return -1
+        An empty voter does not vote: empty ones could elect an empty leader. With `vote` it does,
+        which is safe only where every other voter has all data. `cluster` is the id of the cluster
+        that it is to join, if any.
+        """
+
+    def look(self, after: int | None, at: int | None) -> dict[str, Any]:
+        """Return its state.
+
+        "mode": "leader", "follower", or "" if it does not serve; "members": the voters it serves
+        with; "holds": whether it has data; "fault": why the data are unusable; "epoch" and "zxid":
+        the last in its data; "logged": the last zxid in its log (-1: none); "at": the checksum of
+        transaction `at`, null if no log holds it; "changes": the changes after `after`. With KRaft
+        a zxid is an offset, "cluster" is the cluster's id, and "begins" has the epoch and offset
+        with which it would begin a last stand.
+        """
 
 
 def serving(others: Sequence[str], timeout: float) -> dict[str, frozenset[int]]:

@@ -19,7 +19,8 @@ from standfast import textfile
 from standfast.clients import parse_properties
 from standfast.ensemble import command, ensemble
 from standfast.ensemble.command import narrow, whole, wipe
-from standfast.ensemble.ensemble import PROPERTIES, RECORD, Places, Record, serving
+from standfast.ensemble.ensemble import RECORD, Places, Record, serving
+from standfast.ensemble.zookeeper import ZooKeeper
 from standfast.errors import Failure, UserError
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.inventory.load import load
@@ -28,6 +29,7 @@ from tests.unit import voters_base
 from tests.unit.cluster.files.test_render import ARTIFACTS
 from tests.unit.inventory_base import write
 
+PROPERTIES = ZooKeeper.file
 SETTINGS = """# ZooKeeper on kafka2, one of the 4 voters of the ensemble of "test".
 
 # Every voter.
@@ -76,7 +78,7 @@ def found(folder: Path) -> dict[str, str]:
 
 def empty(places: Places) -> None:
     """A voter that has its number, and no data."""
-    for place in (places.data, places.log):
+    for place in ZooKeeper(places).folders:
         shutil.rmtree(place)
 
 
@@ -249,7 +251,7 @@ def test_a_wiped_voter_keeps_its_number_and_all_that_it_held(
     assert found(aside) == {name: text for name, text in DATA.items() if "version-2" in name}
     assert found(places.home / "data") == {"myid": "2\n"}
     assert found(places.home / "log") == {}, "it would vote, though it is empty"
-    assert not places.data.exists() and not places.log.exists()
+    assert not any(place.exists() for place in ZooKeeper(places).folders)
     assert systemd.asked == ["stop zookeeper.service"]
     assert systemd.there["stop"] == {"data", "log"}
 
@@ -331,18 +333,20 @@ def test_a_machine_without_a_record_is_in_no_last_stand(places: Places) -> None:
 
 
 def test_a_voters_number_is_the_one_of_its_own_address(places: Places) -> None:
-    own = places.settings()
-    assert ensemble.voter(own) == 2
-    assert ensemble.voter({**own, "clientPortAddress": "10.0.0.10"}) == 10
+    def number(address: str) -> int:
+        (places.set / PROPERTIES).write_text(SETTINGS.replace("=10.0.0.2\n", f"={address}\n"))
+        return ZooKeeper(places).number()
+
+    assert (number("10.0.0.2"), number("10.0.0.10")) == (2, 10)
     for address in ("10.0.0", "10.0.0.9", ""):
         with pytest.raises(UserError, match="names no voter"):
-            ensemble.voter({**own, "clientPortAddress": address})
+            number(address)
 
 
 def test_a_machine_without_settings_is_no_voter(places: Places) -> None:
     (places.set / PROPERTIES).unlink()
     with pytest.raises(UserError, match="cannot be read"):
-        ensemble.look(places)
+        command.look(places)
 
 
 def served(places: Places, address: str) -> None:
@@ -358,7 +362,7 @@ def test_a_look_tells_what_the_controller_asks(places: Places) -> None:
         served(places, stack.enter_context(voters_base.voter(*answers)))
         here = stack.enter_context(voters_base.refusing())
         textfile.write(places.narrowed / RECORD, ALONE.dump())
-        seen = ensemble.look(places, after=1, at=1, others=[here])
+        seen = command.look(places, after=1, at=1, others=[here])
     assert (seen["id"], seen["mode"], seen["members"]) == (2, "follower", [1, 2])
     assert (seen["epoch"], seen["at"], seen["changes"]) == (3, None, [])
     assert seen["hears"] == [here], "a machine that refuses is there"
@@ -373,7 +377,7 @@ def test_a_voter_that_serves_nobody_is_looked_at_all_the_same(
 ) -> None:
     with voters_base.voter() if answers else voters_base.refusing() as address:
         served(places, address)
-        seen = ensemble.look(places)
+        seen = command.look(places)
     assert (seen["mode"], seen["members"], seen["record"]) == ("", [], None)
     assert "snapshot.1: was not written to its end" in seen["fault"]
 
@@ -382,7 +386,7 @@ def test_the_look_of_an_empty_voter_says_so(places: Places) -> None:
     empty(places)
     with voters_base.refusing() as address:
         served(places, address)
-        seen = ensemble.look(places)
+        seen = command.look(places)
     assert (seen["holds"], seen["fault"], seen["epoch"]) == (False, "", -1)
     assert (seen["zxid"], seen["logged"]) == (-1, -1)
 
@@ -426,7 +430,7 @@ def asked(*words: str) -> argparse.Namespace:
 def test_the_command_does_what_it_is_asked(
     places: Places, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(ensemble, "Places", lambda: places)
+    monkeypatch.setattr(Places, "of", lambda _: places)
     assert command.run(asked("narrow", "--record", ALONE.dump())) == 0
     assert places.record() == ALONE
     assert command.run(asked("whole")) == 0
@@ -442,7 +446,7 @@ def test_the_command_does_what_it_is_asked(
 def test_a_hardened_root_writes_what_the_voter_can_read(
     places: Places, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(ensemble, "Places", lambda: places)
+    monkeypatch.setattr(Places, "of", lambda _: places)
     before = os.umask(0o077)
     try:
         assert command.run(asked("narrow", "--record", ALONE.dump())) == 0
@@ -456,7 +460,7 @@ def test_a_hardened_root_writes_what_the_voter_can_read(
 def test_a_record_that_makes_no_sense_narrows_nothing(
     places: Places, systemd: Systemd, monkeypatch: pytest.MonkeyPatch, text: str
 ) -> None:
-    monkeypatch.setattr(ensemble, "Places", lambda: places)
+    monkeypatch.setattr(Places, "of", lambda _: places)
     with pytest.raises(UserError, match="--record"):
         command.run(asked("narrow", "--record", text))
     assert systemd.asked == []

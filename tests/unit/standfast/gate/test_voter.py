@@ -162,8 +162,8 @@ def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ensemble.Places:
     """Voter 1 has data, and no record of a last stand."""
     made = ensemble.Places(narrowed=tmp_path / "ensemble", home=tmp_path)
     monkeypatch.setattr(ensemble, "Places", lambda: made)
-    made.data.mkdir(parents=True)
-    made.log.mkdir(parents=True)
+    for name in ("data", "log"):
+        (tmp_path / name / "version-2").mkdir(parents=True)
     return made
 
 
@@ -179,7 +179,7 @@ def starts(places: ensemble.Places, *others: str, deadline: float = 0.0) -> int:
     return voter.run(
         argparse.Namespace(
             kind="zookeeper", others=",".join(others), id=ME, deadline=deadline,
-            log=places.log.parent, data=places.data.parent, aside=places.home / "aside",
+            log=places.home / "log", data=places.home / "data", aside=places.home / "aside",
         )
     )  # fmt: skip
 
@@ -192,7 +192,7 @@ def test_a_voter_that_was_left_out_does_not_start_on_its_old_data(
     said = capsys.readouterr().err
     assert "alarm gate-zookeeper: voter 1 must not start: since a last stand" in said
     assert f"{serves} (voters 2 4) serves without it; standfastctl rejoin" in said
-    assert places.data.exists(), "its data are the operator's to judge"
+    assert (places.home / "data/version-2").exists(), "its data are the operator's to judge"
 
 
 def test_a_voter_that_was_left_out_stays_out_while_nobody_is_in_reach(
@@ -226,8 +226,8 @@ def test_it_waits_no_longer_than_it_may(
 
 def test_an_empty_voter_that_was_left_out_starts(places: ensemble.Places) -> None:
     """It does not vote: it cannot be an ensemble of its own."""
-    places.data.rmdir()
-    places.log.rmdir()
+    (places.home / "data/version-2").rmdir()
+    (places.home / "log/version-2").rmdir()
     with voters_base.voter(members(2, 4)) as serves:
         assert starts(places, serves) == 0
 
