@@ -239,6 +239,10 @@ def _diverged(
     shared = mine.at is not None and any(seen[name].at == mine.at for name in inside)
     if shared or mine.logged < 0:
         return None
+    # Its leader has a majority of its members. If that needs one from inside, it is the ensemble's.
+    outside = mine.members - {cluster.voters[name].zookeeper_id for name in inside}
+    if mine.mode == "follower" and 2 * len(outside) <= len(mine.members):
+        return None
     if mine.mode and cluster.voters[host].zookeeper_id in mine.members:
         who = listed(_names(cluster, sorted(mine.members)))
         why = (

@@ -57,7 +57,10 @@ def _voter(
     """
     began = time.monotonic()
     if record := record_of(seen):
-        seen = ensemble.look(cluster, after=record.zxid, at=seen[host].logged)
+        asked = seen[host].logged
+        seen = ensemble.look(cluster, after=record.zxid, at=asked)
+        if asked < 0 <= seen[host].logged:  # it was empty, and has begun to follow since
+            seen = ensemble.look(cluster, after=record.zxid, at=seen[host].logged)
     plan = rejoin(cluster, host, seen, discard)
     if isinstance(plan, Refused):
         ensemble.refuse("rejoin", plan)

@@ -465,3 +465,10 @@ def test_a_machines_answer_is_read() -> None:
 def test_an_answer_that_lacks_something_is_none(lacks: str) -> None:
     with pytest.raises(KeyError):
         sight({name: value for name, value in ANSWER.items() if name != lacks}, {}, frozenset())
+
+
+def test_a_follower_whose_majority_needs_the_ensemble_follows_it(cluster: Cluster) -> None:
+    """The members may have its last transaction in a snapshot only, and so no checksum of it."""
+    follower = replace(FORK, mode="follower")
+    assert isinstance(rejoin(cluster, "kafka3", inside(1, 2, 4, kafka3=follower)), Widen)
+    refused(rejoin(cluster, "kafka3", inside(2, 4, kafka3=follower)), "an ensemble of its own")

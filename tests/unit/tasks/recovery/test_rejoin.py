@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+from dataclasses import replace
 
 import pytest
 from rich.console import Console
@@ -71,3 +72,16 @@ def test_those_that_do_not_serve_with_it_go_back_to_the_ensemble_that_they_had(
     with pytest.raises(OSError, match="in vain"):
         rejoined(monkeypatch, "kafka1", inside(2, 3, kafka1=there()))
     assert steps[-2:] == [("kafka3", "narrow", "1 2 3"), ("kafka3", "narrow", "2 3")]
+
+
+def test_an_empty_voter_that_begins_to_follow_is_asked_for_its_checksum(
+    steps: Steps, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def look(_: object, after: int, at: int) -> Seen:
+        checksum = 4711 if at == 9 else None
+        follows = there(mode="follower", members=frozenset({1, 2, 3, 4, 5}), logged=9)
+        return {name: replace(of, at=checksum) for name, of in inside(2, kafka1=follows).items()}
+
+    monkeypatch.setattr(ensemble, "look", look)
+    first = inside(2, kafka1=there(holds=False, logged=-1))
+    assert rejoin._rejoin(lab(), Console(file=io.StringIO()), "kafka1", False, first) == 0
