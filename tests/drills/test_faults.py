@@ -17,6 +17,7 @@ from itertools import zip_longest
 import pytest
 
 from standfast.feed.ledger import read_ledger
+from standfast.kraft.controllers import Controllers
 from standfastctl import connect
 from standfastctl.cluster.files.layout import PROBE
 from standfastctl.cluster.model import Cluster
@@ -130,25 +131,29 @@ def test_a_brokers_kill_9_is_over_before_its_session_ends(
     figure(f"{fault.name}{controller}: acknowledgements paused", fault.acknowledged.worst, BROKER)
 
 
-@pytest.mark.metadata("zookeeper")
-def test_a_zookeepers_kill_9_ends_no_brokers_session(
+def test_a_voters_kill_9_ends_no_brokers_session(
     cluster: Cluster, stream: Stream, voters: list[str], figure: Figure
 ) -> None:
     """A witness and a host at once: three of five are left. No broker had to register anew."""
 
     def registered() -> dict[str, object]:
-        """Every broker, with the time since which it is registered."""
-        found = connect.registry(cluster)
-        brokers = {path: content for path, content in found.items() if "/brokers/ids/" in path}
+        """Every broker, with the time or the epoch of its registration."""
+        if cluster.metadata == "kraft":
+            with Controllers(list(cluster.controllers.values())) as quorum:
+                every = quorum.image(10).brokers.items()
+            brokers = {str(number): one.epoch for number, one in every if not one.fenced}
+        else:
+            found = connect.registry(cluster)
+            brokers = {path: text for path, text in found.items() if "/brokers/ids/" in path}
         if len(brokers) < len(cluster.hosts):
             raise NotYet(f"only {', '.join(brokers)}")
         return brokers
 
     for _ in range(3):  # a machine that stands still for a session's time ends it as well
         before = wait_until(registered, SLOW, "every broker to be registered")
-        with starts_cheaper(cluster, voters[-1], "zookeeper"):
-            fault = kill(stream, dict.fromkeys(voters, "zookeeper.service"))
-            serves = tool(f"standfast wait {PROBE} zookeeper --deadline {SLOW}")
+        with starts_cheaper(cluster, voters[-1], cluster.quorum.service):
+            fault = kill(stream, dict.fromkeys(voters, cluster.quorum.unit))
+            serves = tool(f"standfast wait {PROBE} {cluster.quorum.service} --deadline {SLOW}")
             connect.run(cluster, voters[-1], serves, 2 * SLOW)
         after = wait_until(registered, SLOW, "every broker to be registered")
         if after == before:
@@ -185,7 +190,7 @@ def apart(cluster: Cluster, stream: Stream) -> dict[str, str]:
     """
     controller = stream.seen.controller()
     broker, collecting, *_ = [host for host in cluster.hosts if host != controller]
-    voter = next(iter(cluster.witnesses or [controller]))
+    voter = next((name for name in cluster.witnesses if name != controller), controller)
     return {
         broker: "kafka.service",
         voter: cluster.quorum.unit,

@@ -127,6 +127,12 @@ def inventory_with(cluster: Cluster, folder: Path, **changes: object) -> Path:
     return copy
 
 
+def of_voters(cluster: Cluster, **changes: object) -> dict[str, object]:
+    """Changes of the voters' section, whichever the mode's is, for inventory_with."""
+    section = cluster.quorum.service.removeprefix("kafka-")
+    return {f"{section}__{key}": value for key, value in changes.items()}
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if _measured:
         terminalreporter.section("measured")

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
 from roles.archives.operations import commands
 from standfastctl import connect
@@ -21,9 +22,10 @@ from standfastctl.drills.wait import LONG
 from standfastctl.lab import network
 from standfastctl.lab.machine import Lab
 from tests.lab import limits
-from tests.lab.conftest import Figure, inventory_with, processes
+from tests.lab.conftest import Figure, inventory_with, of_voters, processes
 
 OTHER_THREADS = {"num.io.threads": "9"}
+OTHER_MODE = {"zookeeper": ("lab-kraft.yml", "kraft"), "kraft": ("lab.yml", "zookeeper")}
 
 pytestmark = pytest.mark.usefixtures("deployed")
 
@@ -52,7 +54,8 @@ def victim(cluster: Cluster) -> str:
 @pytest.fixture
 def changed(cluster: Cluster, tmp_path: Path) -> Path:
     """An inventory that asks for another set on every machine."""
-    return inventory_with(cluster, tmp_path, kafka__settings=OTHER_THREADS, zookeeper__heap="97M")
+    voters = of_voters(cluster, heap="133M")
+    return inventory_with(cluster, tmp_path, kafka__settings=OTHER_THREADS, **voters)
 
 
 def assert_one_message(done: Deployed | subprocess.CompletedProcess[str], *words: str) -> None:
@@ -91,7 +94,7 @@ def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Pat
             done,
             "kafka.service is stale: the roll, without a restart, makes it live",
             "num.io.threads: 8 (the default) -> 9",
-            "zookeeper.service is stale: only a restart makes it live",
+            f"{cluster.quorum.unit} is stale: only a restart makes it live",
             "standfastctl plan shows what a roll would do; standfastctl roll makes it live",
         )
         everywhere = f"[{', '.join(cluster.hosts)}] kafka.service is stale"
@@ -110,6 +113,7 @@ def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Pat
     assert processes(cluster) == before
 
 
+@pytest.mark.drill
 def test_an_unreachable_host_stops_a_deploy_before_any_other_is_changed(
     cluster: Cluster, lab: Lab, victim: str, changed: Path
 ) -> None:
@@ -125,6 +129,7 @@ def test_an_unreachable_host_stops_a_deploy_before_any_other_is_changed(
     assert links(cluster) == was
 
 
+@pytest.mark.drill
 def test_a_wrong_ssh_key_stops_a_deploy_before_any_host_is_changed(
     cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -149,6 +154,7 @@ def test_a_wrong_ssh_key_stops_a_deploy_before_any_host_is_changed(
     assert links(cluster) == was
 
 
+@pytest.mark.drill
 def test_a_host_that_shows_another_key_is_refused(
     cluster: Cluster, tmp_path: Path, victim: str
 ) -> None:
@@ -196,9 +202,7 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
 ) -> None:
     """A full disk ended one; another was cut off while it staged; a service was stopped by hand."""
     before, was = processes(cluster), links(cluster)
-    other = inventory_with(
-        cluster, tmp_path, zookeeper__settings={"autopurge.snapRetainCount": "6"}
-    )
+    other = inventory_with(cluster, tmp_path, **of_voters(cluster, heap="134M"))
     with full_disk(cluster, victim):
         done = deploy(other)
     assert done.code == 1, done.text
@@ -209,14 +213,14 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
         cluster,
         victim,
         "sh -c 'mkdir -p /etc/standfast/.new/junk && "
-        "rm /etc/standfast/probe/staged && mkdir -p /opt/standfast/zookeeper/0123.new/libs'",
+        "rm /etc/standfast/probe/staged && mkdir -p /opt/standfast/host/0123.new/libs'",
     )
     probe = "standfast-probe.service"
     connect.run(cluster, victim, f"systemctl stop {probe}")
     try:
         again = deploy(cluster.path)
     finally:
-        connect.run(cluster, victim, "rm -rf /opt/standfast/zookeeper/0123.new")
+        connect.run(cluster, victim, "rm -rf /opt/standfast/host/0123.new")
     assert again.code == 0, again.last_words
     assert links(cluster) == was
     assert not connect.run(cluster, victim, "find /etc/standfast -name '.new'").strip()
@@ -244,48 +248,49 @@ def test_a_second_deploy_changes_nothing_and_restarts_nothing(
 def test_an_archive_that_arrives_with_a_wrong_checksum_is_not_unpacked(
     cluster: Cluster, victim: str
 ) -> None:
-    archive = cluster.zookeeper.archive
-    upload, place = "/var/tmp/standfast-test.tar", "/opt/standfast/zookeeper/test"
+    archive = cluster.kafka.archive
+    upload, place = "/var/tmp/standfast-test.tar", "/opt/standfast/host/test"
     size = archive.stat().st_size
     connect.run(cluster, victim, f"sh -c 'head -c {min(size, 10**6)} /dev/zero > {upload}'")
     script = " && ".join(commands(Artifact(place), upload, sha256(archive)))
     try:
         with pytest.raises(OSError, match="checksum"):
             connect.run(cluster, victim, f"sh -c {shlex.quote(script)}")
-        assert "test" not in connect.run(cluster, victim, "ls /opt/standfast/zookeeper").split()
+        assert "test" not in connect.run(cluster, victim, "ls /opt/standfast/host").split()
     finally:
         connect.run(cluster, victim, f"rm -rf {upload} {place} {place}.new")
 
 
+@pytest.mark.drill
 def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
     cluster: Cluster, victim: str, changed: Path
 ) -> None:
     """It does not run, and its cure is staged: to start it and wait for it would be in vain."""
-    was = links(cluster)
-    connect.run(cluster, victim, "systemctl stop zookeeper.service")
+    was, voter = links(cluster), cluster.quorum.unit
+    connect.run(cluster, victim, f"systemctl stop {voter}")
     try:
         done = deploy(changed)
         assert done.code == 0, done.last_words
         assert_one_message(
             done,
-            f"[{victim}] zookeeper.service does not run",
+            f"[{victim}] {voter} does not run",
             "left to the roll",
             "standfastctl roll",
         )
-        assert unit(cluster, victim, "zookeeper.service").state == "inactive"
+        assert unit(cluster, victim, voter).state == "inactive"
         assert of(links(cluster), "current") == of(was, "current")
     finally:
         again = deploy(cluster.path)
     # What is staged is what it had again: it merely stopped.
     assert again.code == 0, again.last_words
-    assert unit(cluster, victim, "zookeeper.service").state == "active"
+    assert unit(cluster, victim, voter).state == "active"
     assert links(cluster) == was
 
 
 REFUSED: dict[str, tuple[dict[str, object], tuple[str, ...]]] = {
     "another number and another port": (
-        {"hosts__kafka1__broker_id": 7, "ports__zookeeper_peer": 2889},
-        ("hosts.kafka1.broker_id: 1 -> 7", "ports.zookeeper_peer: 2888 -> 2889", "put it back"),
+        {"hosts__kafka1__broker_id": 7, "ports__kafka": 9192},
+        ("hosts.kafka1.broker_id: 1 -> 7", "ports.kafka: 9092 -> 9192", "put it back"),
     ),
     "fewer partitions": (
         {"topics__trades__partitions": 3},
@@ -307,6 +312,25 @@ def test_what_a_cluster_with_data_is_refused_ends_a_deploy_before_any_host_is_ch
     assert links(cluster) == was
 
 
+@pytest.mark.drill
+def test_the_other_mode_is_refused_before_any_host_is_changed(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    file, mode = OTHER_MODE[cluster.metadata]
+    theirs = yaml.safe_load((connect.ROOT / "inventory" / file).read_text())
+    ours = yaml.safe_load(cluster.path.read_text())
+    keys = {"metadata", "kafka", "zookeeper", "controller", "ports"}
+    tree = {k: v for k, v in ours.items() if k not in keys}
+    tree |= {k: v for k, v in theirs.items() if k in keys}
+    other = tmp_path / cluster.path.name
+    other.write_text(yaml.safe_dump(tree, sort_keys=False))
+    was, done = links(cluster), deploy(other)
+    assert done.code == 1
+    assert_one_message(done, "no host was changed", f"metadata: {cluster.metadata} -> {mode}")
+    assert links(cluster) == was
+
+
+@pytest.mark.drill
 def test_a_bad_inventory_ends_a_deploy_before_any_host_is_changed(
     cluster: Cluster, tmp_path: Path
 ) -> None:

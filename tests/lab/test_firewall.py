@@ -34,7 +34,7 @@ def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster
     ports, controller = cluster.ports, str(lab.plan.controller)
     client, stranger = cluster.firewall.clients[0], str(lab.plan.controller + 2)
     declared = {
-        controller: {22, ports.kafka, ports.zookeeper, ports.metrics},
+        controller: {22, ports.kafka, cluster.quorum.port, ports.metrics},
         client: {ports.kafka},
         stranger: set(),
     }

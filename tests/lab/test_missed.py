@@ -19,7 +19,7 @@ from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
 HOLE = 40  # records
 # Of a host's file: takes rows out, changes one, and puts in one that the log does not have; prints
 # which. With "mend" it takes the latter two out.
@@ -204,6 +204,7 @@ def test_what_each_sink_lacks_is_named_and_that_alone_is_brought(
     assert not wrong(audit("--ledger", str(stream.ledger))[1])
 
 
+@pytest.mark.drill
 def test_the_last_minutes_of_the_log_are_replayed_into_a_file(
     stream: Stream, tmp_path: Path
 ) -> None:

@@ -22,7 +22,7 @@ from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.drills.planted import Secrets
 from tests.lab.conftest import Figure, inventory_with
 
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
 MEMORY = 30e6  # bytes that node_exporter may take
 
 

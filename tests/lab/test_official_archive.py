@@ -16,7 +16,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.drills.deploys import deploy
 from tests.lab.conftest import inventory_with
 
-FOLDER = "kafka_2.13-3.9.2"
+FOLDER = "kafka_2.13-official"
 pytestmark = pytest.mark.usefixtures("deployed")
 
 
@@ -38,6 +38,7 @@ def official(cluster: Cluster, tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.drill
 def test_an_official_tarball_is_unpacked_staged_and_starts(
     cluster: Cluster, official: Path, tmp_path: Path
 ) -> None:
@@ -49,10 +50,11 @@ def test_an_official_tarball_is_unpacked_staged_and_starts(
     assert "kafka.service is stale" in done.text
     unpacked = artifacts(load(inventory)).kafka.path
     java = f"java -cp '{unpacked}/libs/*' kafka.Kafka --version"
-    assert connect.run(cluster, next(iter(cluster.hosts)), java).startswith("3.9.2")
+    said = connect.run(cluster, next(iter(cluster.hosts)), java)
+    assert artifacts(cluster).kafka.version in said
     for host in cluster.hosts:
         unit = connect.run(cluster, host, "cat /etc/standfast/kafka/staged/kafka.service")
         assert f":{unpacked}/libs/*" in unit
     assert deploy(cluster.path).code == 0
-    for host in cluster.hosts:
+    for host in cluster.nodes:
         connect.run(cluster, host, f"rm -rf {unpacked}")

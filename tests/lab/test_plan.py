@@ -15,7 +15,7 @@ import pytest
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.lab.machine import Lab
-from tests.lab.conftest import Figure, inventory_with, processes
+from tests.lab.conftest import Figure, inventory_with, of_voters, processes
 from tests.lab.test_deploy import links
 
 FAB = str(Path(sys.executable).with_name("fab"))
@@ -58,8 +58,9 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
 ) -> None:
     before, was = processes(cluster), links(cluster)
     changed = inventory_with(
-        cluster, tmp_path, kafka__settings={"num.io.threads": "9"}, zookeeper__heap="97M",
+        cluster, tmp_path, kafka__settings={"num.io.threads": "9"},
         topics__trades__settings={"max.message.bytes": "2000000"},
+        **of_voters(cluster, heap="133M"),
     )  # fmt: skip
     code, found = as_json(changed)
     assert (code, found["exit"], found["next"]) == (
@@ -68,7 +69,8 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
         "standfastctl deploy, then standfastctl roll",
     )
     restarts, (applied,) = found["restarts"], found["applied"]
-    assert {row["service"]: row["hosts"] for row in restarts} == {"zookeeper": [*cluster.voters]}
+    voters = {cluster.quorum.service: [*cluster.voters]}
+    assert {row["service"]: row["hosts"] for row in restarts} == voters
     assert (applied["service"], applied["hosts"]) == ("kafka", [*cluster.hosts])
     assert applied["changes"][0]["what"] == "num.io.threads: 8 (the default) -> 9"
     assert [topic["what"] for topic in found["topics"]] == [
@@ -86,15 +88,17 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
 
 
 def test_what_a_cluster_with_data_is_refused_is_an_error(cluster: Cluster, tmp_path: Path) -> None:
+    kraft = cluster.metadata == "kraft"
+    number, port = ("voter_id", "controller") if kraft else ("zookeeper_id", "zookeeper_election")
     changed = inventory_with(
-        cluster, tmp_path, hosts__kafka3__zookeeper_id=9, ports__zookeeper_election=3889,
+        cluster, tmp_path, **{f"hosts__kafka3__{number}": 9, f"ports__{port}": 3889},
         topics__trades__partitions=3, kafka__settings={"offsets.topic.num.partitions": "20"},
     )  # fmt: skip
     code, found = as_json(changed)
     assert (code, found["unasked"]) == (1, {})
     assert {refusal["what"]: refusal["new"] for refusal in found["refused"]} == {
-        "hosts.kafka3.zookeeper_id": "9",
-        "ports.zookeeper_election": "3889",
+        f"hosts.kafka3.{number}": "9",
+        f"ports.{port}": "3889",
         "offsets.topic.num.partitions": "20",
         "voters": "1 2 4 5 9",
         "topics.trades.partitions": "3",
@@ -102,6 +106,7 @@ def test_what_a_cluster_with_data_is_refused_is_an_error(cluster: Cluster, tmp_p
     assert found["next"] == "put back what is refused, then standfastctl plan"
 
 
+@pytest.mark.drill
 def test_a_machine_that_cannot_be_asked_makes_it_no_plan(cluster: Cluster, lab: Lab) -> None:
     victim = list(cluster.witnesses or cluster.hosts)[-1]
     lab.link_down(victim)
@@ -113,6 +118,7 @@ def test_a_machine_that_cannot_be_asked_makes_it_no_plan(cluster: Cluster, lab: 
     assert f"{victim}: " in said.partition("Could not be asked")[2]
 
 
+@pytest.mark.drill
 def test_an_inventory_that_is_wrong_is_an_error_and_no_change(
     cluster: Cluster, tmp_path: Path
 ) -> None:

@@ -15,6 +15,7 @@ from standfastctl.cluster.roll import commands
 from tests.servers.test_postgresql import *  # noqa: F403
 
 PORT = 5433
+pytestmark = pytest.mark.metadata("zookeeper")
 
 
 @pytest.fixture(scope="module")

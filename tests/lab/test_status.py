@@ -19,7 +19,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.lab.conftest import Figure
 
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
 
 FAB = str(Path(sys.executable).parent / "fab")
 ALIVE = 2.0  # seconds: the target

@@ -71,6 +71,7 @@ def test_verify_names_what_was_broken_and_passes_when_it_is_mended(
     figure("verify", seconds)
 
 
+@pytest.mark.drill
 def test_a_users_own_checks_run_on_each_host_and_a_failing_one_is_told(
     cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -94,6 +95,7 @@ def test_a_users_own_checks_run_on_each_host_and_a_failing_one_is_told(
     assert done.returncode == 1
 
 
+@pytest.mark.drill
 def test_a_preflight_beside_a_cluster_that_runs_finds_nothing_in_the_way(
     cluster: Cluster, lab: Lab
 ) -> None:
