@@ -39,7 +39,7 @@ def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
     if cluster().native_crypto(host.name):
         wanted[artifacts.crypto] = crypto_archive(machine)
     if host.name in cluster().voters:
-        server = cluster().kafka if cluster().metadata == "kraft" else cluster().zookeeper
+        server = cluster().zookeeper or cluster().kafka
         wanted[artifacts.of(cluster().quorum.service)] = server.archive
     if isinstance(roles.machine(), Host):
         wanted[artifacts.kafka] = cluster().kafka.archive

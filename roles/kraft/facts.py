@@ -19,8 +19,8 @@ class DisksOf(FactBase[Disks]):
 
     def command(self) -> str:
         return (
-            f"sed -n 's/^cluster.id=/controller=/p' {METADATA}/meta.properties 2>/dev/null; "
-            f"sed -n 's/^cluster.id=/broker=/p' {META} 2>/dev/null; "
+            f"sed -n 's/^cluster.id=/controller=/p' {METADATA}/meta.properties 2>/dev/null; echo; "
+            f"sed -n 's/^cluster.id=/broker=/p' {META} 2>/dev/null; echo; "
             # Formatting writes a snapshot at offset 0, and a start an empty segment.
             f"find {METADATA}/__cluster_metadata-0/ -size +0 \\( -name '*.log' -o "
             f"-name '*.checkpoint' ! -name '{0:020}-*' \\) -printf 'log=\\n' -quit 2>/dev/null; "

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from standfastctl.cluster.model import Metadata
 from standfastctl.cluster.settings.legal import default, update_mode, whole
 
 SERVER = "server.properties"
@@ -62,7 +63,7 @@ def difference(old: Mapping[str, str], new: Mapping[str, str]) -> Difference:
                 was, now = before.get(setting), after.get(setting)
                 if was == now:
                     continue
-                if now is not None and takes(setting, was, now):
+                if now is not None and takes(setting, was, now, mode(after)):
                     live[setting] = now
                 else:
                     restart.append(f"{name}: {setting}")
@@ -71,13 +72,18 @@ def difference(old: Mapping[str, str], new: Mapping[str, str]) -> Difference:
     return Difference(tuple(restart), live)
 
 
-def takes(setting: str, old: str | None, new: str) -> bool:
+def mode(settings: Mapping[str, str]) -> Metadata:
+    """The mode of a broker with this server.properties or meta.properties."""
+    return "kraft" if "node.id" in settings else "zookeeper"
+
+
+def takes(setting: str, old: str | None, new: str, metadata: Metadata = "zookeeper") -> bool:
     """Whether a running broker takes `new` in place of `old` (None: Kafka's default)."""
-    if update_mode(setting) != "cluster-wide" or setting in NEVER:
+    if update_mode(setting, metadata) != "cluster-wide" or setting in NEVER:
         return False
     if setting not in POOLS:
         return True
-    before, after = whole(default(setting) if old is None else old), whole(new)
+    before, after = whole(default(setting, metadata) if old is None else old), whole(new)
     return before is not None and after is not None and before // 2 <= after <= 2 * before
 
 

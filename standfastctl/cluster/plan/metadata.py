@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from standfastctl.cluster.files.difference import properties
+from standfastctl.cluster.files.difference import mode, properties
 from standfastctl.cluster.observed.seen import MachineSeen, texts
 
 
@@ -19,7 +19,7 @@ def deployed_with(seen: Mapping[str, MachineSeen]) -> dict[str, str]:
         if "host" in said:
             found[name] = said.get("metadata", "zookeeper").strip('"')
     return found or {
-        name: "kraft" if "node.id" in machine.meta_properties else "zookeeper"
+        name: mode(machine.meta_properties)
         for name, machine in seen.items()
         if machine.meta_properties
     }

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from standfastctl.cluster.files.changes import SECRET, changes, line_changes
 from standfastctl.cluster.files.difference import SERVER, properties, takes
 from standfastctl.cluster.files.render import FileSet
-from standfastctl.cluster.model import Cluster, Host, Witness
+from standfastctl.cluster.model import CONTROLLER, Cluster, Host, Metadata, Witness
 from standfastctl.cluster.observed.seen import FileSeen, MachineSeen, SetSeen, Snapshot, texts
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.roll.due import Due, Kind, due, not_staged
@@ -23,6 +23,7 @@ from standfastctl.cluster.settings.catalogue import names
 KINDS = {
     SERVER: "broker",
     "zookeeper.properties": "zookeeper",
+    "controller.properties": "controller",
     "consumer.properties": "consumer",
     "producer.properties": "producer",
 }
@@ -99,24 +100,26 @@ def _changes(
         if name in wanted.secrets and name in old:
             found += [Change(f"{name}: {SECRET}", file=name)] if old[name] != new[name] else []
         elif name in KINDS and name in old and name in new:
-            found += _settings(name, old[name], new[name], reasons.get(name, {}))
+            found += _settings(cluster.metadata, name, old[name], new[name], reasons.get(name, {}))
         elif name not in old or name not in new or line_changes(old[name], new[name]):
             both = [{name: text[name]} if name in text else {} for text in (old, new)]
             found += [Change(said, file=name) for said in changes(both[0], both[1])]
     return tuple(sorted(found, key=lambda c: c.live))  # changes that need a restart first
 
 
-def _settings(file: str, old: str, new: str, reasons: Mapping[str, str]) -> list[Change]:
+def _settings(
+    mode: Metadata, file: str, old: str, new: str, reasons: Mapping[str, str]
+) -> list[Change]:
     before, now = properties(old), properties(new)
     found = []
     for name in [*now, *(n for n in before if n not in now)]:
         values = before.get(name), now.get(name)
         if values[0] == values[1]:
             continue
-        usual = names(KINDS[file]).get(name, {}).get("default")
+        usual = names(KINDS[file], mode).get(name, {}).get("default")
         absent = "not set" if usual is None else f"{usual} (the default)"
         what = f"{name}: {' -> '.join(absent if v is None else v for v in values)}"
-        live = file == SERVER and values[1] is not None and takes(name, values[0], values[1])
+        live = file == SERVER and values[1] is not None and takes(name, values[0], values[1], mode)
         found.append(Change(what, sentence(reasons.get(name, "")), file, name, *values, live))
     return found
 
@@ -131,6 +134,8 @@ def _reasons(cluster: Cluster, host: str, service: str) -> dict[str, dict[str, s
         every = settings.zookeeper_settings(cluster, machine)
         # A voter's line has no reason, only its machine's name.
         rows["zookeeper.properties"] = [r for r in every if not r.name.startswith("server.")]
+    elif service == CONTROLLER and isinstance(machine, Host | Witness):
+        rows["controller.properties"] = settings.controller_settings(cluster, machine)
     elif consumer := cluster.consumers.get(service):
         rows["consumer.properties"] = settings.consumer_settings(cluster, consumer)
         rows["producer.properties"] = settings.producer_settings(cluster)
