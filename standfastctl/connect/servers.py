@@ -54,11 +54,11 @@ def zookeeper_answer(address: str, word: str, timeout: float = deadlines.CONNECT
 
 
 def registry(cluster: Cluster, timeout: float = 2 * deadlines.CONNECT) -> dict[str, Any]:
-    """Ask any voter for Kafka's nodes, and return them as standfast.servers.ask.nodes does."""
-    from standfast.servers import ask
+    """Ask any voter for Kafka's nodes, and return them as ask_zookeeper.nodes does."""
+    from standfast.servers import ask_zookeeper
 
     measure(cluster)
-    return ask.nodes(cluster.zookeeper_connect.split(","), deadlines.stretched(timeout))
+    return ask_zookeeper.nodes(cluster.zookeeper_connect.split(","), deadlines.stretched(timeout))
 
 
 def admin(cluster: Cluster) -> AdminClient:

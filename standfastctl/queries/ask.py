@@ -95,14 +95,20 @@ def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
     wanted, ports = [part for part in parts if part in SERVERS], cluster.ports
     if not wanted:
         return {}
-    voters, hosts = cluster.there(cluster.voters), cluster.there(cluster.hosts)
+    hosts = cluster.there(cluster.hosts)
     return {
         "parts": wanted,
-        "voters": {n: f"{v.address}:{ports.zookeeper}" for n, v in voters.items()},
+        "metadata": cluster.metadata,
+        "voters": cluster.there(_voters(cluster)),
         "brokers": {n: f"{h.address}:{ports.kafka}" for n, h in hosts.items()},
         "ids": {name: host.broker_id for name, host in hosts.items()},
         "groups": {name: list(c.topics) for name, c in cluster.consumers.items()},
     }
+
+
+def _voters(cluster: Cluster) -> dict[str, str]:
+    """Every voter as standfast.servers.voters takes it, by its machine's name."""
+    return {"zookeeper": cluster.voter_addresses, "kraft": cluster.controllers}[cluster.metadata]
 
 
 def by_way_of(
@@ -143,9 +149,9 @@ def topics(cluster: Cluster) -> Answer:
 
 
 def registry(cluster: Cluster) -> Answer:
-    """What ZooKeeper holds of Kafka."""
+    """What the voters hold of Kafka."""
     connect.measure(cluster)
-    return ask.registry(cluster.zookeeper_connect.split(","))
+    return ask.registry(list(_voters(cluster).values()), cluster.metadata)
 
 
 # --- a machine ---

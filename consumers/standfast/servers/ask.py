@@ -1,4 +1,4 @@
-"""What a cluster's Kafka and ZooKeeper say, as JSON: everything at once, each question in time.
+"""What a cluster's brokers and voters say, as JSON: everything at once, each question in time.
 
 `fab status`, `plan` and `roll` ask with this from the controller; where that reaches the hosts by
 SSH alone, `standfast ask` prints the same on one of them. What is asked, and of whom:
@@ -6,6 +6,8 @@ SSH alone, `standfast ask` prints the same on one of them. What is asked, and of
     {"parts": ["voters", "registry", "brokers", "topics", "groups", "overrides"],
      "voters": {"kafka1": "198.18.0.11:2181"}, "brokers": {"kafka1": "198.18.0.11:9092"},
      "ids": {"kafka1": 1}, "groups": {"collector": ["trades"]}}
+
+With "metadata": "kraft" the voters are controllers, each as "ID@HOST:PORT".
 
 Each answer is what was seen (cluster/observed/snapshot.py says of which shape), or {"complaint":
 why not}. A complaint that begins with UNSEEN says only that the wait ended too early to tell.
@@ -19,11 +21,12 @@ from concurrent.futures import Future, wait
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from standfast import clients, deadlines
+from standfast import deadlines
 from standfast.deadlines import Deadline
 from standfast.errors import UserError
-from standfast.servers import ask_kafka, questions
-from standfast.servers.ask_kafka import Answer, Until, complaint, left
+from standfast.servers import ask_kafka
+from standfast.servers.ask_kafka import Answer, complaint
+from standfast.servers.voters import BY_METADATA, Voters
 
 if TYPE_CHECKING:
     import argparse
@@ -31,7 +34,6 @@ if TYPE_CHECKING:
 
 GRACE = 0.1  # seconds at least for the others to answer too, once the first did
 UNSEEN = "not seen"
-LAST_STAND = "/standfast/last-stand"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -56,7 +58,8 @@ def servers(
     dead server's address may wait for it.
     """
     deadline = seconds if isinstance(seconds, Deadline) else Deadline(seconds)
-    parts = set(of["parts"])
+    parts, metadata = set(of["parts"]), of.get("metadata", "zookeeper")
+    quorum = BY_METADATA[metadata]
 
     def of_server(question: Callable[[str, float], Answer], name: str, address: str) -> Answer:
         # The deadline decides when silence counts: this time-out only ends the thread.
@@ -76,10 +79,11 @@ def servers(
         asked = of[kind] if parts & {kind, *needed_by} else {}
         return {n: begun(partial(of_server, question, n, at)) for n, at in asked.items()}
 
-    voters = of_each("voters", voter, {"registry"})
+    voters = of_each("voters", partial(voter, quorum), {"registry"})
     brokers = of_each("brokers", ask_kafka.broker, {"topics", "groups", "overrides"})
     deadline.healthy = lambda: (
-        len(_good(brokers, _knows)) == len(brokers) and (not voters or bool(_good(voters, _serves)))
+        len(_good(brokers, _knows)) == len(brokers)
+        and (not voters or bool(_good(voters, quorum.informed)))
     )
 
     def of_cluster(
@@ -102,9 +106,12 @@ def servers(
         finally:
             working.set_result(None)
 
-    def of_zookeeper() -> Answer:
-        nobody = "no ZooKeeper serves: there is no quorum, or none is in reach"
-        return of_cluster(voters, _serves, nobody, lambda n: registry([of["voters"][v] for v in n]))
+    def of_voters() -> Answer:
+        def asked(names: list[str]) -> Answer:
+            return registry([of["voters"][n] for n in names], metadata, [*of["voters"].values()])
+
+        nobody = f"no {quorum.TITLE} voter serves: there is no quorum, or none is in reach"
+        return of_cluster(voters, quorum.informed, nobody, asked)
 
     def of_kafka(question: Callable[[list[str], Deadline], Answer]) -> Answer:
         def asked(names: list[str]) -> Answer:
@@ -121,7 +128,7 @@ def servers(
     pending = {("voters", name): future for name, future in voters.items()}
     pending |= {("brokers", name): future for name, future in brokers.items()}
     if "registry" in parts:
-        pending["registry", ""] = begun(of_zookeeper)
+        pending["registry", ""] = begun(of_voters)
     if "topics" in parts:
         pending["topics", ""] = begun(lambda: of_kafka(ask_kafka.topics))
     if "groups" in parts:
@@ -145,6 +152,8 @@ def servers(
             found.setdefault(part, {})[name] = answer
         else:
             found[part] = answer
+    if "voters" in found:
+        found["voters"] = quorum.together(found["voters"])
     return found
 
 
@@ -191,10 +200,6 @@ def _good(pending: Mapping[str, Future[Answer]], good: Callable[[Answer], bool])
     return [name for name, f in pending.items() if f.done() and good(f.result())]
 
 
-def _serves(voter: Answer) -> bool:
-    return "zk_server_state" in voter.get("mntr", "")
-
-
 def _knows(broker: Answer) -> bool:
     return "brokers" in broker
 
@@ -204,49 +209,19 @@ def _incomplete(answer: Answer) -> bool:
     return any(part.get("complaint") or part.get("unset") for part in parts)
 
 
-# --- ZooKeeper ---
-
-
-def voter(address: str, seconds: float = deadlines.CONNECT) -> Answer:
-    """A voter's answers to `conf` and `mntr`."""
+def voter(kind: Voters, address: str, seconds: float) -> Answer:
+    """What one voter says."""
     try:
-        return {w: questions.zookeeper_answer(address, w, seconds) for w in ("conf", "mntr")}
+        return kind.voter(address, seconds)
     except OSError as error:
-        return complaint(f"{address} does not answer ({error})")
+        return complaint(f"{address} does not answer ({error.strerror or error})")
 
 
-def registry(addresses: Sequence[str], until: Until = None) -> Answer:
-    """What ZooKeeper holds of Kafka; only the voters at `addresses` are asked."""
+def registry(
+    addresses: Sequence[str], metadata: str = "zookeeper", every: Sequence[str] = ()
+) -> Answer:
+    """What the voters at `addresses` hold of Kafka. `every` may name the other voters too."""
     try:
-        return {"nodes": nodes(addresses, left(until))}
+        return BY_METADATA[metadata].registry(addresses, every or addresses, deadlines.answering())
     except OSError as error:
         return complaint(error)
-
-
-def nodes(addresses: Sequence[str], timeout: float) -> dict[str, Any]:
-    """{path: content} of the brokers, the cluster's id, the controller and the guardians' record.
-
-    Raises OSError with one sentence where ZooKeeper cannot be asked within `timeout` seconds.
-    """
-    from kazoo.exceptions import KazooException, NoNodeError
-    from kazoo.handlers.threading import KazooTimeoutError
-
-    client = clients.zookeeper(addresses, timeout=timeout)
-    found: dict[str, Any] = {}
-    try:
-        client.start(timeout=timeout)
-        numbers = client.get_children_async("/brokers/ids").get(timeout=timeout)
-        paths = [*(f"/brokers/ids/{n}" for n in numbers), "/cluster/id", "/controller", LAST_STAND]
-        for path, answer in [(path, client.get_async(path)) for path in paths]:  # one round trip
-            try:
-                found[path] = json.loads(answer.get(timeout=timeout)[0])
-            except NoNodeError:
-                continue
-    except NoNodeError:
-        return found
-    except (KazooException, KazooTimeoutError, ValueError) as error:
-        raise OSError(f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}") from error
-    finally:
-        client.stop()
-        client.close()
-    return found

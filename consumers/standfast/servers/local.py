@@ -17,7 +17,8 @@ KINDS = (*VOTERS.values(), "kafka")
 @dataclass(frozen=True)
 class Server:
     """One server of this host: `kind` is one of KINDS; addresses are "host:port". `agent` is the
-    address of its JMX agent, "" where it has none.
+    address of its JMX agent, "" where it has none. A controller's `peers` have their ids, and so
+    has its own address in `named`.
     """
 
     kind: str
@@ -27,6 +28,7 @@ class Server:
     directories: tuple[str, ...]
     broker_id: int | None = None
     agent: str = ""
+    named: str = ""
 
 
 @dataclass(frozen=True)
@@ -63,7 +65,7 @@ class Host:
     controllers: tuple[str, ...] = ()
 
     def named(self, address: str) -> str:
-        """Return a voter's "host:port" as standfast.quorum.voters takes it: with its id, if any."""
+        """Return a voter's "host:port" with its id in front, if it has one."""
         return next((one for one in self.controllers if one.endswith(f"@{address}")), address)
 
 
@@ -95,7 +97,12 @@ def read(path: Path) -> Host:
     for at in (*addresses, *host.voters.values(), *host.brokers.values()):
         if not at.rpartition(":")[0] or not at.rpartition(":")[2].isdecimal():
             raise UserError(str(path), f"{at!r} should be host:port")
-    for at in host.voters.values() if host.metadata == "kraft" else ():
+    voters = list(host.voters.values())
+    if own := servers.get("kafka-controller"):
+        voters += [own.address, *own.peers]
+        peers = tuple(map(host.named, own.peers))
+        servers[own.kind] = replace(own, peers=peers, named=host.named(own.address))
+    for at in voters if host.metadata == "kraft" else ():
         if not host.named(at).partition("@")[0].isdecimal():
             raise UserError(f"{path}: controllers", f"should have ID@{at}")
     return replace(host, servers=servers)

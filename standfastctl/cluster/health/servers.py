@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.layout import META
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster, Host
@@ -74,6 +75,8 @@ def serves(cluster: Cluster, name: str, voter: VoterSeen | None) -> list[Finding
         return [Finding(name, "a voter that answers", why, where)]
     if voter and voter.state:
         return []
+    if voter and voter.trouble:
+        return [Finding(name, "leader or follower", f"a voter that {voter.trouble}", where)]
     where = f"{where}: it looks for a leader"
     return [Finding(name, "leader or follower", "serves nobody", where)]
 
@@ -87,9 +90,8 @@ def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
         ", ".join(sorted(of)) or "nothing" for of in (expected - actual, actual - expected)
     )
     shown = seen.complaint or f"{more} in place of {lacks}"
-    return [
-        Finding(name, f"the inventory's {len(expected)} voters", shown, "standfastctl move-voter")
-    ]
+    where = modes.advice(cluster, "move-voter")
+    return [Finding(name, f"the inventory's {len(expected)} voters", shown, where)]
 
 
 # --- brokers ---
@@ -122,7 +124,11 @@ def registration(cluster: Cluster, seen: Registry, host: Host) -> list[Finding]:
         cluster.securing and actual == f"{host.address}:{cluster.securing.plain}"
     ):
         return []
-    now = seen.complaint or actual or "not registered"
+    now = (
+        seen.complaint
+        or actual
+        or ("fenced" if host.broker_id in seen.fenced else "not registered")
+    )
     where = f"journalctl -u kafka.service on {host.name}"
     return [Finding(f"broker {host.broker_id}", f"registered at {address}", now, where)]
 

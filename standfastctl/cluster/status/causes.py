@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.created import REPAIR, weak
@@ -186,7 +187,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     ]
     if apart:
         what = f"{title} on {listed(apart)} counts other voters than the inventory's"
-        found.append(Cause(what, "standfastctl move-voter"))
+        found.append(Cause(what, modes.advice(cluster, "move-voter")))
     return found
 
 

@@ -83,6 +83,8 @@ class Explain:
             return self._service(name, "kafka", "kafka.service", _silence(broker.complaint))
         if not lives(self.cluster, self.seen, name):
             why = f"is not registered in {self.cluster.quorum.title}"
+            if self.cluster.hosts[name].broker_id in self.seen.registry.fenced:
+                why = "is fenced by the active controller"
             return self._service(name, "kafka", "kafka.service", why)
         hosts = self.cluster.hosts
         known = {hosts[n].broker_id for n in hosts if lives(self.cluster, self.seen, n)}
@@ -96,7 +98,7 @@ class Explain:
         voter = self.seen.voter(name)
         if voter.state or (not voter.complaint and not self.led):
             return None  # it is looking for a leader: the fault is with the missing voters
-        why = _silence(voter.complaint) if voter.complaint else "serves nobody"
+        why = _silence(voter.complaint) if voter.complaint else voter.trouble or "serves nobody"
         return self._service(name, self.cluster.quorum.service, self.cluster.quorum.unit, why)
 
     def unit(self, name: str, service: str, unit: str) -> Down | None:

@@ -61,7 +61,9 @@ class Disk:
 
 @dataclass(frozen=True)
 class HostView:
-    """A machine's column in `fab status`. The fields after `broker` are set for hosts alone."""
+    """A machine's column in `fab status`. The fields after `broker` are set for hosts alone,
+    except that a witness may have KRaft's active `controller`.
+    """
 
     address: str
     unasked: str  # why the machine did not answer over SSH; "" if it did
@@ -135,10 +137,13 @@ def _host(cluster: Cluster, node: Node, seen: Snapshot, stale: set[tuple[str, st
             service: process(machine, unit, (name, service) in stale)
             for service, unit in cluster.units(name).items()
         }
-    unasked = seen.silence(name)
+    unasked, known = seen.silence(name), not seen.registry.complaint
+    active = cluster.controller_ids.get(name, -1) == seen.registry.controller
     if not isinstance(node, Host):
-        return HostView(node.address, unasked, state, processes=processes)
-    number, known = node.broker_id, not seen.registry.complaint
+        return HostView(
+            node.address, unasked, state, controller=active or None, processes=processes
+        )
+    number = node.broker_id
     partitions = [p for t in seen.topics.topics.values() for p in t.partitions]
     hosted, asked = [p for p in partitions if number in p.replicas], not seen.topics.complaint
     return HostView(
@@ -148,7 +153,7 @@ def _host(cluster: Cluster, node: Node, seen: Snapshot, stale: set[tuple[str, st
         voter=name in cluster.voters,
         broker=True,
         registered=number in seen.registry.brokers if known else None,
-        controller=number == seen.registry.controller if known else None,
+        controller=active if known else None,
         leads=sum(p.leader == number for p in partitions) if asked else None,
         in_sync=sum(number not in p.behind for p in hosted) if asked else None,
         hosted=len(hosted) if asked else None,

@@ -108,7 +108,7 @@ def _rows(status: Status) -> list[tuple[str, Cell]]:
     rows: list[tuple[str, Cell]] = [
         (status.cluster.quorum.title, lambda v: _voter(v) if v.voter else Text()),
         ("Kafka", _of_broker(_broker)),
-        ("controller", _of_broker(lambda v: Text("yes" if v.controller else ""))),
+        ("controller", lambda v: Text("yes" if v.controller else "")),
         ("leads", _of_broker(lambda v: _number(v.leads))),
         ("in sync", _of_broker(_in_sync)),
         ("disk days left", _of_broker(_disk)),

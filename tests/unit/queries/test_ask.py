@@ -73,7 +73,7 @@ def test_what_is_closed_is_known_at_once_and_nobody_is_asked_what_it_cannot_answ
     assert all("Connection refused" in why for why in complaints(answers, "voters"))
     assert complaints(answers, "topics") == ["no broker answers"]
     assert set(complaints(answers, "groups")) == {"no broker answers"}
-    assert complaints(answers, "registry")[0].startswith("no ZooKeeper serves")
+    assert complaints(answers, "registry")[0].startswith("no ZooKeeper voter serves")
     # A broker that does not answer is not asked for its settings.
     assert all("does not answer" in why for why in complaints(answers, "overrides"))
 
