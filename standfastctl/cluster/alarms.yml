@@ -1,6 +1,6 @@
 # Every alarm: who raises it after how long, what it means, and what to do first. Prometheus' rules and
 # docs/runbook.md are generated from this file (`python -m standfastctl.reference`); a test compares it with the code.
-# Capitals in a cause stand for a name. Links are relative to docs/.
+# Capitals in a cause stand for a name. Links are relative to docs/. A row with `only` is for clusters with that `metadata`.
 
 # --- Raised by the machines, and critical. Each has a rule that fires while the alarm is active. ---
 
@@ -30,11 +30,13 @@ mended-kafka:
   by: gate
   do: check the host's disk; see [what was moved aside](operations.md#start-gate)
 gate-zookeeper:
+  only: zookeeper
   means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter
   after: a minute after the start at most
   by: gate
   do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-kafka-controller:
+  only: kraft
   means: the start gate holds back a KRaft controller whose data are damaged or unformatted, or replaced its data; or a last stand excluded the controller
   after: a minute after the start at most
   by: gate
@@ -51,7 +53,7 @@ ensemble:
   do: "[bring the other machines back](two-in-the-morning.md#5-rejoin-the-others)"
   rule: standfast_ensemble_narrowed{$cluster} == 1  # the alarm is sent once, and may last for days
 no-quorum:
-  means: ZooKeeper has no quorum, so no leader can be elected and no metadata can change
+  means: the voters have no quorum, so no leader can be elected and no metadata can change
   after: 1 min
   by: probe
   do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-writes-fail)
@@ -59,7 +61,7 @@ away-HOST:
   means: a machine is down, or its broker or voter does not answer; one more failure may stop writes
   after: 3 min
   by: probe
-  do: "[power it on](two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, read `journalctl -u kafka -u zookeeper` there"
+  do: "[power it on](two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, `standfastctl status` names the journal to read there"
 partitions-offline:
   means: partitions have no leader, outside a last stand
   after: 1 min
@@ -76,10 +78,23 @@ hang-kafka:
   by: probe
   do: run `standfastctl status`; the broker restarts by itself, but if others are down, bring them back first
 hang-zookeeper:
+  only: zookeeper
   means: a voter hung and was killed, or was left alone because the quorum needs it
   after: 12 s
   by: probe
   do: run `standfastctl status`; the voter restarts by itself, but if others are down, bring them back first
+hang-kafka-controller:
+  only: kraft
+  means: a controller hung and was killed, or was left alone because the quorum needs it
+  after: 12 s
+  by: probe
+  do: run `standfastctl status`; the controller restarts by itself, but if others are down, bring them back first
+unregistered:
+  only: kraft
+  means: a running broker had lost its registration, which Kafka never renews, and was killed so that it registers again
+  after: 4 s; 5 min if it has not served since its start
+  by: probe
+  do: it restarts by itself; if that repeats, find out who unregisters it
 restarts-UNIT:
   means: systemd restarted a unit at least three times in ten minutes, and keeps restarting it
   after: the third restart
@@ -236,10 +251,29 @@ controllers:
   means: the cluster has no active controller, or more than one; a dead leader is not replaced
   after: 2 min
   by: Prometheus
-  do: run `standfastctl status`; read `journalctl -u kafka` on the hosts that claim the role
-  rule: >-  # only if every live broker is scraped
+  do: run `standfastctl status`; read `journalctl -u 'kafka*'` on the machines that claim the role
+  rule: >-  # only if every live server that can be the controller is scraped
     sum(kafka_active_controller{$cluster}) != 1
-    unless count(kafka_active_controller{$cluster}) < max(sum by (host) (standfast_broker_up{$cluster}))
+    unless count(kafka_active_controller{$cluster}) < max(sum by (host) ($controllers_up{$cluster}))
+metadata-lag:
+  only: kraft
+  means: a broker no longer follows the metadata log although the quorum serves; it knows old leaders and settings
+  after: 3 min
+  lag: 60
+  by: Prometheus
+  do: read `journalctl -u kafka` there, and check its way to the controllers and `standfastctl certs`
+  rule: >-
+    max by (host) (kafka_metadata_lag_seconds{$cluster}) > 30
+    and on () max(standfast_voter_leader{$cluster}) == 1
+metadata-errors:
+  only: kraft
+  means: a broker or a controller could not read or apply a metadata record, and runs on with metadata that may be wrong
+  after: 30 s
+  by: Prometheus
+  do: find the ERROR in `journalctl -u 'kafka*'` there; after the fix, `standfastctl reboot HOST` loads the metadata again
+  rule: >-
+    count by (host, server) (kafka_metadata_errors_total{$cluster} > 0
+      or kafka_metadata_load_errors_total{$cluster} > 0 or kafka_metadata_apply_errors_total{$cluster} > 0)
 min-isr-differs:
   means: a topic's `min.insync.replicas` is below the inventory's, and no last stand lowered it
   after: 4 min

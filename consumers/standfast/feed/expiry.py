@@ -24,11 +24,18 @@ def earliest(paths: Iterable[Path]) -> float | None:
     for path in paths:
         with suppress(OSError, ValueError):
             for pem in PEM.findall(path.read_text("ascii", "replace")):
-                if valid := VALIDITY.search(ssl.PEM_cert_to_DER_cert(pem)):
-                    at = valid[1].decode()
-                    at = at if len(at) == 14 else ("20" if at < "50" else "19") + at
-                    found.append(datetime.strptime(f"{at}Z", "%Y%m%d%H%M%S%z").timestamp())
+                if (at := not_after(ssl.PEM_cert_to_DER_cert(pem))) is not None:
+                    found.append(at)
     return min(found, default=None)
+
+
+def not_after(certificate: bytes) -> float | None:
+    """The expiry (Unix seconds) of a certificate in DER, or None. Raises ValueError."""
+    if not (valid := VALIDITY.search(certificate)):
+        return None
+    at = valid[1].decode()
+    at = at if len(at) == 14 else ("20" if at < "50" else "19") + at
+    return datetime.strptime(f"{at}Z", "%Y%m%d%H%M%S%z").timestamp()
 
 
 class Expiry:

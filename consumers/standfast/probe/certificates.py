@@ -1,7 +1,9 @@
 """Makes the running broker load a renewed certificate, and warns of those that expire soon.
 
 ZooKeeper rereads its certificate at each connection. Kafka does that only when it is asked to: the
-probe deletes a dynamic setting that was never set.
+probe deletes a dynamic setting that was never set. With KRaft, the Raft clients of brokers and
+controllers keep their certificate until a restart. Nothing is reloaded there, so the certificate
+that a server shows is the one whose expiry counts.
 """
 
 from __future__ import annotations
@@ -10,12 +12,12 @@ import json
 import os
 import ssl
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, cast
 
 from standfast import clients
-from standfast.feed.expiry import PEM, earliest
+from standfast.feed.expiry import PEM, earliest, not_after
 from standfast.metrics.text import publish, sample
 from standfast.probe.turns import Turns
 from standfast.protocol import requests
@@ -42,16 +44,27 @@ class Declined(OSError):
 
 
 class Certificates(Turns):
-    """Looks at this machine's identities once a minute; `broker` is None where it has none."""
+    """Looks at this machine's identities once a minute. `broker` is one that can reload, or None;
+    the servers in `unchanging` cannot.
+    """
 
-    def __init__(self, broker: Server | None, folder: Path = clients.IDENTITIES) -> None:
+    def __init__(
+        self,
+        broker: Server | None,
+        folder: Path = clients.IDENTITIES,
+        unchanging: Sequence[Server] = (),
+    ) -> None:
         super().__init__("certificates", EVERY)
-        self._broker, self._folder = broker, folder
+        self._broker, self._folder, self._unchanging = broker, folder, unchanging
         self._saying = Sparing(AGAIN)
 
     def turn(self, now: float) -> None:
         """One look."""
         until, metric = ends(self._folder), "certificate_expiry_timestamp_seconds"
+        for server in self._unchanging:
+            with suppress(OSError, ValueError):  # one that is down starts with its file
+                if (at := not_after(shown(server))) and at != until.get(server.kind):
+                    until[f"{server.kind} (in use)"] = at
         publish("certificates", (sample(metric, at, identity=name) for name, at in until.items()))
         wrong = [f"{name} ends within {days} days" for name, days in ending(until).items()]
         secured = self._broker and clients.identity(self._broker.address)
@@ -107,7 +120,7 @@ def fresh(broker: Server, folder: Path) -> bool:
 
 
 def shown(broker: Server) -> bytes:
-    """The certificate that a broker shows, whether it has ended or not. Raises OSError."""
+    """The certificate that a server shows, whether it has ended or not. Raises OSError."""
     with clients.connection(broker.address, ANSWER, anybody=True) as sock:
         secured = cast("ssl.SSLSocket", sock)
         secured.do_handshake()

@@ -27,12 +27,13 @@ SHOWN = 3  # partitions that are named
 class Seen:
     """What the machine `me` sees at one moment. Machines are in the order of who alarms first.
 
-    `voters`: each machine's ZooKeeper mode; "" if it does not serve, None if it does not answer.
+    `voters`: each voter's mode; "" if it does not serve, None if it does not answer.
     `brokers`: whether each answers. `partitions`: one broker's view; None if not read, or if a
     guardian reports them. `waiting`: the age in seconds of each consumer's oldest unread record;
     None if any is unknown. `disks`: what is wrong with this machine's disks. `clock`: by how many
     seconds this machine's clock may be wrong. `weak`: the applications' unsafe topics.
     `outgrown`: the inventory's sizes that this machine's replicas exceed. Both are None if unknown.
+    `title` names the kind of voters.
     """
 
     me: str
@@ -45,6 +46,7 @@ class Seen:
     clock: float = 0.0
     weak: Sequence[str] | None = None
     outgrown: Sequence[str] | None = None
+    title: str = "ZooKeeper"
 
     def rank(self) -> int:
         """Return how many machines that answer come before this one."""
@@ -67,7 +69,7 @@ def no_quorum(seen: Seen) -> Found:
         return {}
     silent = [name for name, mode in seen.voters.items() if mode is None]
     why = f"no answer from {', '.join(silent)}" if silent else "all voters answer, and none serves"
-    return {"no-quorum": f"ZooKeeper has no quorum: {why}; no leader can be elected"}
+    return {"no-quorum": f"{seen.title} has no quorum: {why}; no leader can be elected"}
 
 
 def away(seen: Seen) -> Found:

@@ -21,7 +21,7 @@ from standfast.probe import cluster_figures as figures
 from standfast.probe import topic_faults
 from standfast.probe.cluster_alarms import Seen, States
 from standfast.probe.turns import Turns
-from standfast.servers import questions, reassignments
+from standfast.servers import questions, reassignments, voters
 from standfast.supervision import alarm, over, say
 
 if TYPE_CHECKING:
@@ -74,14 +74,14 @@ class Cluster(Turns):
         return replace(seen, waiting=self._waiting, weak=self._weak)
 
     def _servers(self) -> Seen:
-        host = self._host
-        modes = questions.each(questions.zookeeper_mode, host.voters, PEER)
+        host, quorum = self._host, voters.BY_METADATA[self._host.metadata]
+        modes = quorum.modes({name: host.named(at) for name, at in host.voters.items()}, PEER)
         brokers, asked_all = _brokers(host, modes)
         partitions, controller, lowered = None, None, LAST_STAND.exists()
         if brokers:
             # The local broker knows as much as any other, and is the nearest.
             first = host.name if host.name in brokers else next(iter(brokers))
-            controller = brokers[first].controller
+            controller = brokers[first].controller if quorum.BROKERS_CONTROL else None
             with suppress(OSError):
                 partitions = questions.kafka_partitions(host.brokers[first], PEER)
         seen = Seen(
@@ -94,6 +94,7 @@ class Cluster(Turns):
             disks=tuple(self._disks()),
             clock=clock(),
             outgrown=outgrown(host) if host.name in brokers else None,
+            title=quorum.TITLE,
         )
         own = {
             "probe_timestamp_seconds": time.time(),
@@ -120,12 +121,12 @@ class Cluster(Turns):
         return _printed([*STANDFAST, "canary", brokers, topic, str(count)]) or [None] * count
 
 
-def _brokers(host: Host, voters: Mapping[str, str]) -> tuple[dict[str, questions.Metadata], bool]:
+def _brokers(host: Host, modes: Mapping[str, str]) -> tuple[dict[str, questions.Metadata], bool]:
     """Return the live brokers' metadata, and whether each was asked. The first two machines that
-    answer raise the cluster's alarms. While two `voters` answer, a host without a voter therefore
+    answer raise the cluster's alarms. While two voters answer, a host without a voter therefore
     asks only its own broker, and counts the registered ones as alive.
     """
-    if host.name not in host.voters and host.name in host.brokers and len(voters) >= 2:
+    if host.name not in host.voters and host.name in host.brokers and len(modes) >= 2:
         with suppress(OSError):
             own = questions.kafka_metadata(host.brokers[host.name], PEER)
             alive = [n for n in host.brokers if n == host.name or host.ids.get(n) in own.brokers]

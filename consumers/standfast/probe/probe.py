@@ -1,9 +1,10 @@
 """Watch this host's servers over their own protocols, and end one that hangs.
 
-Every interval each server is asked (ZooKeeper: srvr; Kafka: Metadata) and a few bytes are written
-and fsynced in its data directories. A server that is silent for 12 s, unless standfast.probe.decide
-objects, gets SIGKILL (a hung process ignores SIGTERM); systemd restarts it. The probe restarts
-nothing itself. It also kills a broker whose copies stand still (standfast.probe.stuck_copies).
+Every interval each server is asked (ZooKeeper: srvr; a controller: DescribeQuorum; a broker:
+Metadata) and a few bytes are written and fsynced in its data directories. A server that is silent
+for 12 s, unless standfast.probe.decide objects, gets SIGKILL (a hung process ignores SIGTERM);
+systemd restarts it. The probe restarts nothing itself. It also kills a broker whose copies stand
+still (standfast.probe.stuck_copies), or that has lost its registration (.unregistered).
 Units that die again and again are alarms (standfast.probe.restarts), and so are disks, the clock
 and whatever is away in the cluster (standfast.probe.cluster_alarms). The probe publishes all that
 it sees as metrics.
@@ -24,17 +25,20 @@ from typing import TYPE_CHECKING, Any
 from standfast import textfile
 from standfast.clients import identity
 from standfast.errors import UserError
+from standfast.kraft.controllers import Controllers
 from standfast.on_disk.layout import RUN
 from standfast.probe import process
 from standfast.probe.asker import Asker, disk
 from standfast.probe.certificates import Certificates
 from standfast.probe.cluster_seen import Cluster
+from standfast.probe.committed import Committed
 from standfast.probe.decide import PATIENCE, Action, History, Process, decide
 from standfast.probe.machine_figures import Machine
 from standfast.probe.restarts import Rounds
 from standfast.probe.stuck_copies import Fetching
 from standfast.probe.turns import Turns
-from standfast.servers import local, questions
+from standfast.probe.unregistered import Unregistered
+from standfast.servers import local, questions, voters
 from standfast.supervision import Stop, Watchdog, alarm, notify, over, say
 
 if TYPE_CHECKING:
@@ -89,7 +93,8 @@ class Watch:
         self.server = server
         self._process_of = process_of
         self._patience = patience
-        question = "srvr to" if server.kind == "zookeeper" else "Metadata from"
+        voter = voters.BY_KIND.get(server.kind)
+        question = f"{voter.REQUEST} to" if voter else "Metadata from"
         self._asker = Asker(
             f"{question} {server.address}",
             lambda: _serves(server, server.address, ANSWER),
@@ -165,6 +170,11 @@ class Watch:
         seen, well = self.history, self.action.verdict == "answers"
         return seen.process if seen.active and seen.ready and well else None
 
+    def running(self) -> tuple[Process | None, bool]:
+        """The server's process while its unit is active, and whether that process has served."""
+        seen = self.history
+        return (seen.process if seen.active and not seen.ended else None), seen.ready
+
     def state(self, now: float) -> dict[str, Any]:
         """Return the server's state as JSON, for people and status tools; times in Unix seconds."""
         main, served = self.history.process, self._asker.served()
@@ -193,9 +203,8 @@ def watch(
     threads += [
         Rounds(host.units),
         Machine(host),
-        *([Certificates(host.servers.get("kafka"))] if identity() else []),
         Cluster(host, lambda: [t for one in watches for t in one.disks(time.monotonic())]),
-        *(Fetching(one.server, one.ready) for one in watches if one.server.broker_id is not None),
+        *_by_mode(host, watches),
     ]
     for thread in threads:
         thread.start()
@@ -219,15 +228,32 @@ def watch(
         thread.end()
 
 
+def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
+    """Return the threads that look after the servers beyond a hang."""
+    brokers = [one for one in watches if one.server.broker_id is not None]
+    found: list[Turns] = [Fetching(one.server, one.ready) for one in brokers]
+    certificates = Certificates(host.servers.get("kafka"))
+    if host.metadata == "kraft":
+        image = Controllers(host.controllers).image
+        found += [Unregistered(one.server, one.running, image) for one in brokers]
+        quorum = Controllers(host.controllers).quorum  # each thread has its own connections
+        found += [Committed(one.server, one.ready, quorum) for one in watches if one.server.named]
+        certificates = Certificates(None, unchanging=list(host.servers.values()))
+    return [*found, certificates] if identity() else found
+
+
 def _serves(server: Server, address: str, timeout: float) -> bool:
-    if server.kind == "zookeeper":
-        return questions.zookeeper_mode(address, timeout) != ""
+    if voter := voters.BY_KIND.get(server.kind):
+        return voter.joined(address, timeout)
     questions.kafka_metadata(address, timeout)
     return True
 
 
 def _peers(server: Server) -> dict[str, bool]:
     peers = {address: address for address in server.peers}
+    if voter := voters.BY_KIND.get(server.kind):
+        modes = voter.modes(peers, PEER)
+        return {address: bool(modes.get(address)) for address in peers}
     return dict.fromkeys(peers, False) | questions.each(partial(_serves, server), peers, PEER)
 
 

@@ -160,7 +160,8 @@ def page(cluster: Cluster, monitor: Monitor | None = None) -> str:
     """page.toml, for a monitor or for `fab page`."""
     return environment().get_template("page/page.toml.j2").render(
         cluster=cluster, machine=monitor, listens=monitor and listens(cluster, monitor),
-        demand=settings.demand(cluster), alarms=rules.alarms(), plain=rules.plain,
+        demand=settings.demand(cluster), alarms=rules.alarms_of(cluster.metadata),
+        plain=rules.plain,
     )  # fmt: skip
 
 
@@ -311,7 +312,6 @@ class _Renderer:
             machine=machine,
             # The probe cannot see its own restarts: it counts from its first look.
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
-            zookeeper_peers=_others(cluster.voter_addresses, machine),
             kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
             min_isr=_min_isr(rows), created=created(cluster),
         )  # fmt: skip

@@ -43,6 +43,7 @@ def runbook() -> str:
         f"- **What to do**: {one.do}.\n"
         f"- **Raised by**: {one.by}. **Delay**: {one.after}."
         f" **Rule**: `{one.name}`, {one.severity}.\n"
+        + (f"- **Only with** `metadata: {one.only}`.\n" if one.only else "")
         for one in alarms()
     )
     return RUNBOOK + "".join(sections)

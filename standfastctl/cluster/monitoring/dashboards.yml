@@ -6,13 +6,13 @@ cluster:
   State: [rung, "", "min(standfast_cluster_state{@})"]
   Brokers: [none, "", "max(sum by (host) (standfast_broker_up{@}))"]
   Controllers: [none, "", "sum(kafka_active_controller{@})"]
-  Offline partitions: [wrong, "", "sum(kafka_offline_partitions{@})"]
+  Offline partitions: [wrong, "", "max(kafka_offline_partitions{@})"]
   Under min ISR: [wrong, "", "sum(kafka_under_min_isr_partitions{@})"]
   Under-replicated: [wrong, "", "sum(kafka_under_replicated_partitions{@})"]
   Bytes in: [Bps, "{{topic}}", "sum by (topic) (rate(kafka_received_bytes_total{@}[@]))"]
   Bytes out: [Bps, "{{topic}}", "sum by (topic) (rate(kafka_sent_bytes_total{@}[@]))"]
   Leaders: [none, "{{machine}}", "max by (machine) (standfast_broker_leaders{@})"]
-  Leaders that are not the preferred ones: [none, partitions, "sum(kafka_not_preferred_leaders{@})"]
+  Leaders that are not the preferred ones: [none, partitions, "max(kafka_not_preferred_leaders{@})"]
   CPU in use: [percentunit, "{{host}}", '1 - avg by (host) (rate(node_cpu_seconds_total{@, mode="idle"}[@]))']
   Memory available: [bytes, "{{host}}", "node_memory_MemAvailable_bytes{@}"]
   Clock against Prometheus': [s, "{{host}}", "node_time_seconds{@} - timestamp(node_time_seconds{@})"]
@@ -50,6 +50,21 @@ ensemble:
   Heap in use: [percentunit, "{{host}}", 'jvm_memory_used_bytes{@, server="zookeeper", area="heap"} / jvm_memory_max_bytes{@}']
   Disk free: [bytes, "{{host}}", 'standfast_disk_free_bytes{@, server="zookeeper"}']
 
+kraft:
+  Voters that serve: [none, "", "max(sum by (host) (standfast_voter_up{@}))"]
+  Fenced brokers: [wrong, "", "max(kafka_fenced_brokers{@} and on (host) kafka_active_controller{@} == 1)"]
+  Metadata errors: [wrong, "", "sum(kafka_metadata_errors_total{@}) + sum(kafka_metadata_load_errors_total{@} + kafka_metadata_apply_errors_total{@})"]
+  Narrowed: [wrong, "", "max(standfast_ensemble_narrowed{@})"]
+  Active controller: [none, "{{machine}}", "max by (machine) (standfast_voter_leader{@})"]
+  Changes of epoch: [none, changes, "max(changes(kafka_quorum_epoch{@}[@]))"]
+  Records committed: [cps, "{{host}}", "deriv(kafka_quorum_high_watermark{@}[@])"]
+  Time of a commit: [s, "{{host}}", "kafka_quorum_commit_seconds{@} >= 0"]
+  Wait in the event queue, p99: [s, "{{host}}", "kafka_event_queue_p99_seconds{@}"]
+  Heartbeats that timed out: [none, "{{host}}", "increase(kafka_timed_out_heartbeats_total{@}[@])"]
+  Age of the brokers' metadata: [s, "{{host}}", "kafka_metadata_lag_seconds{@}"]
+  Heap in use: [percentunit, "{{host}}", 'jvm_memory_used_bytes{@, server="kafka-controller", area="heap"} / jvm_memory_max_bytes{@}']
+  Disk free: [bytes, "{{host}}", 'standfast_disk_free_bytes{@, server="kafka-controller"}']
+
 stream:
   Missing or changed in the last audit:
     - wrong
@@ -79,9 +94,9 @@ ladder:
   Replicas in sync: [percentunit, "{{machine}}", "max by (machine) (standfast_broker_in_sync_replicas{@} / standfast_broker_replicas{@})"]
   Partitions at min ISR: [none, "{{host}}", "kafka_at_min_isr_partitions{@}"]
   Min ISR now: [none, "{{topic}}", "min by (topic) (standfast_topic_min_in_sync_replicas{@})"]
-  Guardians that ZooKeeper answers: [none, "{{host}}", "standfast_guardian_informed{@}"]
+  Guardians that the quorum answers: [none, "{{host}}", "standfast_guardian_informed{@}"]
   Restarts: [none, "{{unit}}", "sum by (unit) (increase(standfast_unit_restarts_total{@}[@]))"]
-  Unclean elections: [none, elections, "sum(increase(kafka_unclean_elections_total{@}[@]))"]
+  Unclean elections (a guardian's are safe): [none, elections, "max(increase(kafka_unclean_elections_total{@}[@]))"]
 
 producers:
   Relays down: [wrong, "", 'count(up{@, role="producer"}) - (sum(standfast_relay_up{@}) or vector(0))']

@@ -11,13 +11,14 @@ from typing import Any
 
 import yaml
 
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Metadata
 from standfastctl.cluster.security.identities import CLIENTS, OWN
 from standfastctl.cluster.settings.values import topic_settings
 
 TABLE = Path(__file__).parents[1] / "alarms.yml"
 SCRAPE, EVALUATION = 15, 5  # seconds from one to the next
 STREAM = 'topic!~"__.*|standfast.canary"'  # without Kafka's own topics, and ours
+CONTROLLERS_UP = {"zookeeper": "standfast_broker_up", "kraft": "standfast_voter_up"}
 # An alarm that came and went between two scrapes fires as well.
 RAISED = (
     'standfast_alarm_active{$cluster, cause=~"$cause"} == 1'
@@ -37,6 +38,7 @@ class Alarm:
     rule: str = RAISED
     wakes: bool = False
     lag: int = 30
+    only: str = ""
 
     @property
     def own(self) -> bool:
@@ -79,6 +81,11 @@ def alarms() -> tuple[Alarm, ...]:
     return tuple(Alarm(cause, **row) for cause, row in rows.items())
 
 
+def alarms_of(metadata: Metadata) -> list[Alarm]:
+    """The rows that a cluster of this mode can raise."""
+    return [one for one in alarms() if one.only in ("", metadata)]
+
+
 def plain(markdown: str) -> str:
     """Spell out the Markdown links in a cell of the table, for plain text."""
     return re.sub(r"\[(.+?)\]\((.+?)\)", r"\1 (docs/\2)", markdown)
@@ -103,9 +110,11 @@ def rules(cluster: Cluster) -> dict[str, Any]:
         for row in topic_settings(cluster, topic)
         if row.name == "min.insync.replicas"
     ]
+    rows = alarms_of(cluster.metadata)
     values = {
+        "controllers_up": CONTROLLERS_UP[cluster.metadata],
         "cluster": selector(cluster.name),
-        "causes": "|".join(one.pattern for one in alarms() if one.own and one.cause != "other"),
+        "causes": "|".join(one.pattern for one in rows if one.own and one.cause != "other"),
         "collectors": f'collector=~"{"|".join(cluster.consumers)}"',
         "stream": STREAM,
         "min_isr": " or ".join(wanted),
@@ -129,7 +138,7 @@ def rules(cluster: Cluster) -> dict[str, Any]:
                 "runbook_url": f"{runbook(cluster)}#{one.cause.lower()}",
             },
         }
-        for one in alarms()
+        for one in rows
     ]
     group = {"name": f"standfast-{cluster.name}", "interval": f"{EVALUATION}s", "rules": found}
     return {"groups": [group]}

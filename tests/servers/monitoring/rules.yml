@@ -36,6 +36,12 @@ controllers:
     kafka_active_controller: 1 0x8
     'kafka_active_controller{host="kafka2"}': 0 0 1 1 stale
     standfast_broker_up: 2x9
+metadata-lag:
+  fires: {kafka_metadata_lag_seconds: 31x9, standfast_voter_leader: 1x9}
+  silent: {kafka_metadata_lag_seconds: 30x4 99x4, standfast_voter_leader: 1x4 0x4}  # then there is no quorum
+metadata-errors:
+  fires: {kafka_metadata_load_errors_total: 0x9, kafka_metadata_apply_errors_total: 1x9}
+  silent: {kafka_metadata_errors_total: 0x9, kafka_metadata_load_errors_total: 0x9, kafka_metadata_apply_errors_total: 0x9}
 min-isr-differs:
   fires: {'standfast_topic_min_in_sync_replicas{topic="trades"}': 1x9, standfast_guardian_lowered_topics: 0x9}
   silent: {'standfast_topic_min_in_sync_replicas{topic="trades"}': 1x4 2x4, standfast_guardian_lowered_topics: 3x4 0x4}

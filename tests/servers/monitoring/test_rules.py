@@ -76,7 +76,7 @@ def tried(folder: Path, tree: dict[str, Any], *trials: dict[str, Any]) -> str:
 
 @pytest.mark.parametrize("alarm", alarms(), ids=lambda alarm: alarm.cause)
 def test_a_rule_fires_at_its_delay_and_not_at_a_near_miss(alarm: Alarm, tmp_path: Path) -> None:
-    of, tree = case(alarm), rules(lab())
+    of, tree = case(alarm), rules(replace(lab(), metadata=alarm.only or "zookeeper"))
     (group,) = tree["groups"]
     group["rules"] = [rule for rule in group["rules"] if rule["alert"] == alarm.name]
     fires = trial(

@@ -7,6 +7,7 @@ import os
 import re
 import socket
 import time
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -47,7 +48,8 @@ def test_any_label_and_value_are_read_as_they_were_written(label: str, value: fl
 def test_rules_dashboards_and_the_page_ask_for_metrics_that_there_are() -> None:
     there = {PREFIX + name for of in textfile.toml(CATALOGUE).values() for name in of}
     there |= {name for section in beans() for name in metrics(section)}
-    asked = json.dumps([rules.rules(lab()), dashboards(), Path(history.__file__).read_text()])
+    both = [rules.rules(replace(lab(), metadata=mode)) for mode in ("zookeeper", "kraft")]
+    asked = json.dumps([both, dashboards(), Path(history.__file__).read_text()])
     names = set(re.findall(r"\b(?:standfast|kafka|zookeeper|jvm)_\w+", asked))
     assert names - there <= set(machine_figures.JVM.values())
     assert machine_figures.EVERY == history.SCRAPE == rules.SCRAPE
