@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -14,7 +15,7 @@ from standfast.sinks.base import Unavailable
 from standfast.supervision import alarm, turns
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
 LOOK_SECONDS = 1.0  # how often the controller is asked …
 HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not come
@@ -28,6 +29,9 @@ class TopicIds:
 
     The controller is asked. Only a controller makes topics, so its last answer holds while it is
     away. It is not asked for each batch: after a failover, the new controller is busy.
+
+    On KRaft a broker names any live broker as the controller, and one that is cut off from the
+    quorum may name itself. So an id changes only if more brokers lead to the new than to the old.
     """
 
     def __init__(self, bootstrap: Sequence[str], topics: Sequence[str]) -> None:
@@ -88,14 +92,26 @@ class TopicIds:
 
     def _ask(self) -> dict[str, str]:
         """Return the controller's topic ids by name. Raises OSError if it does not answer."""
+        answers = self._answers()
+        if (first := next(answers, None)) is None:
+            raise ConnectionError("no controller answers")
+        if all(self._ids.get(topic, found) == found for topic, found in first.items()):
+            return first
+        votes = Counter(pair for ids in (first, *answers) for pair in ids.items())
+        ranked = sorted(votes, key=lambda pair: (votes[pair], self._ids.get(pair[0]) == pair[1]))
+        return dict(ranked)  # the last of each topic wins
+
+    def _answers(self) -> Iterator[dict[str, str]]:
+        """Yield, for each broker that answers, the ids of the controller that it names."""
         for broker in self._brokers:
-            with suppress(OSError):
+            try:
                 controller, ids = ask(self._kept, broker, self._topics)
-                if controller == broker:
-                    return ids
-                if controller:
-                    return ask(self._kept, controller, self._topics)[1]
-        raise ConnectionError("no controller answers")
+                if controller and controller != broker:
+                    ids = ask(self._kept, controller, self._topics)[1]
+            except OSError:
+                continue
+            if controller:
+                yield ids
 
     def _take(self, topic: str, found: str) -> None:
         self._silent = False

@@ -77,6 +77,27 @@ def test_the_controller_is_asked_and_not_a_broker_that_may_have_missed_something
     assert TopicIds(["kafka1:9092", "kafka2:9092"], ["trades"]).of("trades") == "new"
 
 
+@pytest.mark.parametrize(
+    ("said", "then"),
+    [("ABB", "B"), ("AB", "B"), ("CCB", "C"), ("C", "C")],
+)
+def test_one_broker_that_is_cut_off_from_the_quorum_changes_no_id(monkeypatch, said, then):
+    """On KRaft it may name itself as the controller. A letter is a live broker's answer."""
+    answers = dict.fromkeys("123", "B")
+
+    def ask(_, address, *__):
+        if address not in answers:
+            raise ConnectionError("Connection refused")
+        return address, {"trades": answers[address]}
+
+    monkeypatch.setattr(topic_ids, "ask", ask)
+    ids = TopicIds(list(answers), ["trades"])
+    assert ids.of("trades") == "B"
+    answers = dict(zip("123", said, strict=False))
+    ids.doubt()
+    assert ids.of("trades") == then
+
+
 def test_a_controller_that_restarts_is_not_asked_without_a_pause() -> None:
     """Six collectors that connect a thousand times a second take the CPU that it starts with."""
     came = []
