@@ -234,7 +234,7 @@ def _check(folder: Path) -> None:
         except ValueError:
             raise OSError(f"{path} must hold the authority's certificate as PEM") from None
     if keys[0] == keys[1]:
-        raise OSError(f"{folder} must hold two authorities: ZooKeeper lets in whom {CLUSTER} signs")
+        raise OSError(f"{folder} must hold two authorities: the voters let in whom {CLUSTER} signs")
 
 
 def make(security: Security, folder: Path, cluster: str, first: bool) -> None:

@@ -57,9 +57,12 @@ def put(signed: Sequence[tuple[Identity, str, Mapping[str, str]]]) -> str:
 
 
 def trust(files: Mapping[Identity, Mapping[str, str]]) -> str:
-    """Replace the identities' trust files, and leave their keys and certificates as they are."""
+    """Replace the identities' trust files, and leave their keys and certificates as they are. Those
+    are touched, so that a process which started earlier counts as stale.
+    """
     replaced = (line for one, beside in files.items() for line in _replace(one, beside))
-    return sh(*replaced, *_restart(files))
+    touched = (f"touch -c {IDENTITIES}/{one.name}/{OWN}" for one in files)
+    return sh(*replaced, *touched, *_restart(files))
 
 
 def _restart(identities: Iterable[Identity]) -> list[str]:

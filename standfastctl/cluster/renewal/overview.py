@@ -50,15 +50,16 @@ def listeners(cluster: Cluster, node: Managed, external: bool = True) -> dict[st
     ZooKeeper's peer port is left out, since the same process serves the election port. Without
     `external`, so is the external listener.
     """
-    ports, at = cluster.ports, node.address
+    at = node.address
     found: dict[str, tuple[str, ...]] = {}
     if isinstance(node, Host):
         left_out = ("PLAINTEXT",) if external else ("PLAINTEXT", EXTERNAL)
         secured = (n for of, n in cluster.listeners.items() if of not in left_out)
         found["kafka"] = tuple(f"{at}:{n}" for n in secured)
     if node.name in cluster.voters:
-        elects = (f"{at}:{ports.zookeeper_election}",) if len(cluster.voters) > 1 else ()
-        found["zookeeper"] = (f"{at}:{ports.zookeeper}", *elects)
+        own = cluster.quorum.ports if len(cluster.voters) > 1 else (cluster.quorum.port,)
+        peer = cluster.quorum.ports[1:2]
+        found[cluster.quorum.service] = tuple(f"{at}:{n}" for n in own if n not in peer)
     return found
 
 

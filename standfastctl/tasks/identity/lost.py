@@ -22,14 +22,13 @@ from standfastctl.cluster.security.identities import (
     APPLICATIONS,
     CLIENTS,
     CLUSTER,
-    OWN,
     SERVERS,
     of_machine,
 )
 from standfastctl.cluster.system.shell import python
 from standfastctl.connect import authority, handshake
 from standfastctl.errors import RemoteError, Unreachable
-from standfastctl.tasks.identity import look, renew
+from standfastctl.tasks.identity import look, renew, restart
 from standfastctl.tasks.maintenance import machines
 
 # Runs with the package that is on the host: its probe reloads only for a new certificate.
@@ -70,7 +69,9 @@ def introduce(cluster: Cluster) -> Cluster:
         return connect.run(cluster, name, commands.trust(files))
 
     tasks.all_of(connect.each(held, trust))
-    stopped = [name for name in cluster.there(cluster.hosts) if not _reload(cluster, name, seen)]
+    restarted = restart.servers(cluster)
+    running = (name for name in cluster.there(cluster.hosts) if (name, "kafka") not in restarted)
+    stopped = [name for name in running if not _reload(cluster, name, seen)]
     print("every server trusts the new authority beside the lost one")
     there = {}
     for name, machine in look.ask_machines(cluster).machines.items():
@@ -89,7 +90,8 @@ def restart_consumers(cluster: Cluster) -> None:
     while machines are dead. Raises OSError.
     """
     for name, needs in tasks.all_of(machines.look(cluster, cluster.there(cluster.hosts))).items():
-        units = [u for u, of in needs.replaced.items() if any(f.endswith(f"/{OWN}") for f in of)]
+        stale = restart.stale(cluster, name, needs)
+        units = [unit for service, unit in stale.items() if service in cluster.consumers]
         command = f"timeout {RESTART} systemctl try-restart {shlex.join(units)}"
         if units and connect.ended(cluster, name, command, RESTART + 15).exited:
             print(f"{name}: a consumer is not back yet after its restart: standfastctl status")

@@ -6,26 +6,22 @@ connect to any server.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime
 
 from standfast.supervision import turns
 from standfastctl import connect
-from standfastctl.cluster.maintenance.due import restart
 from standfastctl.cluster.model import UNITS, Cluster
-from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.problems import no_such
 from standfastctl.cluster.renewal import membership
 from standfastctl.cluster.renewal.certificates import LOST, NEXT
-from standfastctl.cluster.roll.due import Due
-from standfastctl.cluster.security.identities import APPLICATIONS, OWN, Identity, of_machine
+from standfastctl.cluster.security.identities import APPLICATIONS, Identity, of_machine
 from standfastctl.cluster.words import listed
 from standfastctl.connect import authority, handshake
 from standfastctl.errors import ending
-from standfastctl.tasks import lock, rendered
-from standfastctl.tasks.identity import handout, look
+from standfastctl.tasks import lock
+from standfastctl.tasks.identity import handout, look, restart
 from standfastctl.tasks.identity.certs import begun, show
-from standfastctl.tasks.maintenance.machines import Machines
 
 ALL = "all"
 WAIT = 180.0  # seconds for the servers to present new certificates: one may have to start first
@@ -89,12 +85,13 @@ def _renew(
     for name in given & cluster.hosts.keys() & set(missed):
         units = [u for s, u in cluster.units(name).items() if s in ("kafka", *cluster.consumers)]
         connect.run(cluster, name, f"systemctl try-restart --no-block {' '.join(units)}")
-    waiting = late(cluster, given)
     for old in before:
         if old.machine in given and old.identity in cluster.consumers and old.ended(began):
             # The brokers refuse this consumer for as long as it runs with its expired one.
             unit = cluster.units(old.machine)[old.identity]
             connect.run(cluster, old.machine, f"systemctl restart --no-block {unit}")
+    restart.servers(cluster, held, "standfastctl renew")
+    waiting = late(cluster, given)
     # After certificates expired the cluster is not healthy, and no gate would open.
     stopped = 0
     lacking = failed.keys() & cluster.nodes.keys()
@@ -144,18 +141,4 @@ def restart_consumers(cluster: Cluster, held: lock.Lock, again: str) -> int:
     """Roll the consumers that present an old certificate: librdkafka reads its files only once.
     `again` is the command that resumes the roll. Return the roll's exit code.
     """
-    roll = _Consumers(cluster, rendered(cluster), ALL, WAIT, held)
-    roll.again = again
-    return roll.run(yes=True)
-
-
-class _Consumers(Machines):
-    task, over = "roll", "every consumer shows its newest certificate"
-
-    def due(self, seen: Snapshot) -> Iterable[Due]:
-        return [
-            restart(seen.machines[name], name, service, unit, "it shows its old certificate")
-            for name, of in self.needs.items()
-            for service, unit in self.cluster.units(name).items()
-            if any(file.endswith(f"/{OWN}") for file in of.replaced.get(unit, ()))
-        ]
+    return restart.roll(cluster, cluster.consumers, held, again)

@@ -36,7 +36,7 @@ JAVA_FAILOVER = {
 }
 JAVA_WRITES = {"acks": "all", "enable.idempotence": "true", "delivery.timeout.ms": str(2**31 - 1)}
 JAVA_READS = {
-    "group.protocol": "classic",  # brokers on ZooKeeper know no other
+    "group.protocol": "classic",  # Kafka 3.9 knows no other
     "enable.auto.commit": "false",
     "auto.offset.reset": "earliest",
     "isolation.level": "read_committed",

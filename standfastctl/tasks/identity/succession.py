@@ -1,4 +1,4 @@
-"""`fab authority`: other authorities take over, and no server restarts.
+"""`fab authority`: other authorities take over. Only on KRaft do the servers restart.
 
     fab authority            everybody believes old and new; the new sign the applications
     (the operator copies the applications' folders to their machines)
@@ -34,7 +34,7 @@ from standfastctl.cluster.settings.values import FEED
 from standfastctl.connect import authority
 from standfastctl.errors import RemoteError, Unreachable, ending
 from standfastctl.tasks import lock
-from standfastctl.tasks.identity import handout, look, renew
+from standfastctl.tasks.identity import handout, look, renew, restart
 from standfastctl.tasks.identity import lost as recovery
 from standfastctl.tasks.identity.certs import begun
 
@@ -66,7 +66,7 @@ def main(retire: bool, yes: bool, lost: bool = False) -> int:
     ):
         if lost:
             return _recover(cluster)
-        _settle(cluster)
+        _settle(cluster, held, again)
         return (_retire if retire else _begin)(cluster, held, again)
 
 
@@ -102,7 +102,7 @@ def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:
         (f"{APPLICATIONS}.signs", "every consumer has a certificate of the new authority"),
     ):
         (folder / mark).touch(0o600)
-        _settle(cluster)
+        _settle(cluster, held, again)
         print(then)
     if code := renew.restart_consumers(cluster, held, again):
         return code
@@ -116,10 +116,10 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
     folder = authority.load(cluster).folder
     if (folder / LOST).exists():
         (folder / LOST / f"{CLUSTER}.signs").touch(0o600)
-        _settle(cluster)
+        _settle(cluster, held, again)
         with tempfile.TemporaryDirectory(dir=folder) as gone:
             (folder / LOST).rename(Path(gone, LOST))
-        _settle(cluster, applications(cluster))
+        _settle(cluster, held, again, applications(cluster))
         recovery.restart_consumers(cluster)
         print("no machine trusts the lost authority; applications do, until you do this:")
         _hand_out(cluster, f"let it trust {folder / f'{CLUSTER}.crt'} alone")
@@ -130,7 +130,7 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
                 "authority: refused: the first step has not ended; next: standfastctl authority"
             )
         (folder / NEXT / f"{CLUSTER}.signs").touch(0o600)
-        _settle(cluster)
+        _settle(cluster, held, again)
         print("every server shows a certificate of the new authority")
         if (old := folders.read(folder)) and old.made_for not in ("", cluster.name):
             kept = folder.with_name(f"{folder.name}-{old.made_for}")
@@ -138,7 +138,7 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
             shutil.copytree(folder, kept, ignore=skip, dirs_exist_ok=True)
             print(f"the old keys were made for the cluster {old.made_for}, and stay in {kept}")
         authority.retire(folder)
-        _settle(cluster, applications(cluster))
+        _settle(cluster, held, again, applications(cluster))
         print(f"no machine believes the old authorities any more; keep a new copy of {folder}")
         print("applications elsewhere work on, and believe the old ones too until you do this:")
         _hand_out(cluster, f"let it believe {folder / f'{CLUSTER}.crt'} alone")
@@ -157,7 +157,7 @@ def _hand_out(cluster: Cluster, with_password: str) -> None:
             print(f"- {name}: {with_password}, and restart it")
 
 
-def _settle(cluster: Cluster, installed: Collection[str] = ()) -> None:
+def _settle(cluster: Cluster, held: lock.Lock, again: str, installed: Collection[str] = ()) -> None:
     """Give every machine the identities that the authorities' folder asks for now, and wait until
     each server shows its own. `installed` is as for look.enroll. Raises OSError.
     """
@@ -173,5 +173,6 @@ def _settle(cluster: Cluster, installed: Collection[str] = ()) -> None:
         if lacks := due(wanted, machine.identities, signs.certificates, now):
             there[name] = list(lacks)
     tasks.all_of(renew.give(cluster, there))
+    restart.servers(cluster, held, again)
     for why in renew.late(cluster, cluster.nodes):
         raise RemoteError(why)
