@@ -3,7 +3,8 @@ copy takes on its broker's disk. librdkafka has no such questions.
 
 Kafka adds the new copies first, and takes the old ones away when all of the new are in sync. So a
 partition never has fewer in-sync copies than before. Every question takes some brokers
-("host:port"), finds the controller by them, and raises OSError with one sentence.
+("host:port"), finds the controller by them, and raises OSError with one sentence. On KRaft they
+name any live broker as the controller, and that one forwards the request.
 """
 
 from __future__ import annotations

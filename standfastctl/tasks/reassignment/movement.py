@@ -22,6 +22,7 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.reassignment.guards import unfinished
 from standfastctl.cluster.reassignment.spread import Copies, Move, in_turn
 from standfastctl.cluster.reassignment.steps import copied, step, too_few, too_full
 from standfastctl.cluster.roll import gates
@@ -75,16 +76,17 @@ class Movement:
         """Take a snapshot of the brokers and the topics."""
         return snapshot(ask.everything(self.cluster, {}, ("registry", "brokers", "topics")))
 
-    def whole(self, but: Host | None = None) -> Snapshot:
+    def whole(self, but: Host | None = None, made: Iterable[Move] = ()) -> Snapshot:
         """Wait until all brokers live and all replicas are in sync, and return that snapshot. The
-        host `but`, or else the leaving one, may be ill. Raises Stopped after GATE seconds.
+        host `but`, or else the leaving one, may be ill. The snapshot shows the moves that were just
+        `made`. Raises Stopped after GATE seconds.
         """
         but = but or self.leaving
         for _ in turns(GATE, EVERY):
             seen = self.look()
             found = gates.brokers(self.cluster, seen, but=but)
             found += gates.replicas(self.cluster, seen.topics, but=but)
-            if not found:
+            if not (found := found or unfinished(seen.topics, made)):
                 return seen
         raise Stopped(f"the cluster was not whole within {GATE:.0f} s", found)
 
@@ -136,8 +138,8 @@ class Movement:
         columns = (text, BarColumn(), TimeRemainingColumn())
         with Progress(*columns, console=self.console, transient=True) as bar:
             task, done, began = bar.add_task("", total=None), 0, time.monotonic()
-            self.finish()
-            while moves := self.planned(seen := self.whole()):
+            now = self.finish()
+            while moves := self.planned(seen := self.whole(made=now)):
                 lock.keep()
                 now, all_of_it = step(moves), done + sum(move.size for move in moves)
                 words = _words((move.of.topic, move.of.number) for move in now)
@@ -149,19 +151,20 @@ class Movement:
                 self.console.print(line, soft_wrap=True)
             elect_preferred(self.cluster, self.look().topics)
 
-    def finish(self) -> None:
+    def finish(self) -> list[Move]:
         """Remove leftover throttles, and see the running reassignments to their end. Cancel those
-        that wait for a broker that is away.
+        that wait for a broker that is away. Return the moves that were made or taken back.
         """
         lift(self.cluster)
-        seen, lost, going = self.look(), [], []
+        seen, lost, going, back = self.look(), [], [], []
         for (topic, number), of in reassignments.under_way(self._brokers()).items():
+            before = tuple(b for b in of.replicas if b not in of.adding)
             if set(of.adding) <= seen.registry.brokers.keys():
-                before = tuple(b for b in of.replicas if b not in of.adding)
                 after = tuple(b for b in of.replicas if b not in of.removing)
                 going.append(Move(Copies(topic, number, before), after))
             else:
                 lost.append((topic, number))
+                back.append(Move(Copies(topic, number, of.replicas), before))
         if lost:
             self.console.print(f"taken back, since a broker is away: {_words(lost)}")
             reassignments.begin(self._brokers(), dict.fromkeys(lost))
@@ -169,6 +172,7 @@ class Movement:
             words = _words((move.of.topic, move.of.number) for move in going)
             self.console.print(f"on their way already: {words}")
             self.step(going, seen, lambda _: None)
+        return [*going, *back]
 
     def step(self, moves: list[Move], seen: Snapshot, progress: Callable[[int], object]) -> None:
         """Make the moves and wait for them; cancel them on error. `progress` gets the bytes."""

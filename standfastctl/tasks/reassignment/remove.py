@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 
+from standfast.kraft.controllers import Controllers
 from standfastctl import connect, tasks
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.layout import DATA, FIREWALL, PROGRAMS, ROLLS, SETS, STATE
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -21,7 +23,7 @@ from standfastctl.tasks.reassignment.throttle import rate_of
 from standfastctl.tasks.recovery import ensemble
 
 STOP = 180.0  # seconds for its services to end
-GONE = 30.0  # seconds for ZooKeeper to drop a stopped broker
+GONE = 30.0  # seconds for the voters to drop a stopped broker
 # Remove all that Standfast put on a machine, except packages, users and the consumers' data.
 CLEAN = (
     f"{{ systemctl stop {FIREWALL} 2>/dev/null && systemctl disable --quiet {FIREWALL} || true; }}",
@@ -37,10 +39,11 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     cluster, console = connect.begin("removal from"), tasks.console()
     ensemble.chosen(cluster, "remove", host, cluster.hosts)
     leaving = cluster.hosts[host]
-    if leaving.zookeeper_id:
-        connect.die(f"remove: refused: {host} has a vote in ZooKeeper's ensemble\nnext: another "
-                    "machine votes in its place: docs/machines.md, "
-                    "standfastctl move-voter")  # fmt: skip
+    if leaving.voter_id:
+        connect.die(
+            f"remove: refused: {host} has a vote, which another machine must take first "
+            f"(docs/machines.md)\nnext: {modes.advice(cluster, 'move-voter')}"
+        )
     plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
     with ending("remove", f"standfastctl remove {host}"):
@@ -60,6 +63,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
             lock.keep()
             _refuse_a_voter(cluster, leaving)  # the question and the drain may have taken hours
             _stop(movement, host, clean)
+            _unregister(cluster, leaving)
     again = "standfastctl deploy, and standfastctl roll"
     if any(sink.on_each_host for sink in cluster.sinks.values()):
         console.print(f"{host}: what its SQLite sinks hold stays in {STATE}")
@@ -75,14 +79,22 @@ def _refuse_a_voter(cluster: Cluster, host: Host) -> None:
     """Exit unless the running ensemble says that the host does not vote."""
     voting = votes(host, snapshot(ask.everything(cluster, {}, ("voters",))).voters)
     if voting is None:
-        connect.die(
-            "remove: refused: ZooKeeper has no leader to say who votes\nnext: standfastctl status"
-        )
+        why = f"{cluster.quorum.title} has no leader to say who votes"
+        connect.die(f"remove: refused: {why}\nnext: standfastctl status")
     if voting:
         connect.die(
             f"remove: refused: {host.name} still votes in the running ensemble, though not in the "
-            f"inventory\nnext: standfastctl move-voter, then standfastctl remove {host.name}"
+            f"inventory\nnext: {modes.advice(cluster, 'move-voter')}"
         )
+
+
+def _unregister(cluster: Cluster, host: Host) -> None:
+    """Remove a stopped broker's registration, where one is left. Kafka would go on placing new
+    topics' replicas on it, and wait for it to allow an upgrade. Raises OSError.
+    """
+    if modes.of(cluster).registrations:
+        with Controllers(list(cluster.controllers.values())) as controllers:
+            controllers.unregister(host.broker_id, GONE)
 
 
 def _runs(movement: Movement, host: str) -> str:

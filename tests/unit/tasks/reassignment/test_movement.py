@@ -121,6 +121,24 @@ def test_it_moves_until_nothing_is_left(kafka: Kafka) -> None:
     assert kafka.steps == []
 
 
+def test_no_plan_is_made_from_a_broker_that_still_shows_old_and_new_replicas(kafka, monkeypatch):
+    shown = []
+
+    def look(_):
+        if len(kafka.steps) != 1 or shown:
+            return kafka.look()
+        with monkeypatch.context() as patch:
+            for place, to in kafka.steps[0].items():
+                patch.setitem(kafka.held, place, (*to, 3))
+            shown.append(kafka.look())
+        return shown[0]
+
+    monkeypatch.setattr(Movement, "look", look)
+    made().run(Lock())
+    assert shown
+    assert all(set(replicas) == {1, 2} for replicas in kafka.held.values())
+
+
 def test_an_interruption_takes_back_what_is_half_way(
     kafka: Kafka, monkeypatch: pytest.MonkeyPatch
 ) -> None:

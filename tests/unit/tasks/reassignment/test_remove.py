@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -51,6 +53,29 @@ def test_what_makes_no_sense_ends_with_2(
         add.main(host, dry=False, rate=rate, yes=True)
     assert ended.value.code == 2
     assert why in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("metadata", "gone"), [("zookeeper", []), ("kraft", [3])])
+def test_a_removed_broker_is_unregistered_once_it_has_stopped(metadata, gone, monkeypatch):
+    hosts = {**LAB.hosts, "kafka3": replace(LAB.hosts["kafka3"], zookeeper_id=0)}
+    monkeypatch.setattr(connect, "begin", lambda _: replace(LAB, hosts=hosts, metadata=metadata))
+    done = []
+    controllers = SimpleNamespace(unregister=lambda broker, _: done.append(broker))
+    monkeypatch.setattr(remove, "Controllers", lambda _: nullcontext(controllers))
+    monkeypatch.setattr(remove, "Lock", lambda *_: nullcontext(SimpleNamespace(keep=list)))
+    monkeypatch.setattr(remove, "_refuse_a_voter", lambda *_: None)
+    monkeypatch.setattr(remove, "_stop", lambda *_: done.append("stopped"))
+    monkeypatch.setattr(Movement, "planned", lambda *_: [])
+    monkeypatch.setattr(Movement, "run", lambda *_: done.append("drained"))
+    assert remove.main("kafka3", clean=False, dry=False, rate="32MB", yes=True) == 0
+    assert done == ["drained", "stopped", *gone]
+
+
+def test_on_kraft_a_voters_host_is_sent_to_no_command_that_refuses(monkeypatch, capsys):
+    monkeypatch.setattr(connect, "begin", lambda _: replace(LAB, metadata="kraft"))
+    with pytest.raises(SystemExit):
+        remove.main("kafka2", clean=False, dry=False, rate="32MB", yes=True)
+    assert "standfastctl replace" in capsys.readouterr().err
 
 
 def test_a_dry_run_shows_what_would_be_moved(
