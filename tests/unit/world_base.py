@@ -1,7 +1,8 @@
 """A model of a cluster whose machines die and return, as `fab status` and the commands see it.
 
 Only the physics is modelled: who has a quorum, who is in sync. Each command asks the product's own
-pure decision, and fails the test if that refuses.
+pure decision, and fails the test if that refuses. An ISR that dies at once stays as it was: on
+KRaft it shrinks to one, but the guardians may elect any of the others.
 """
 
 import re
@@ -23,11 +24,19 @@ WHY = {OFF: SILENT, DESTROYED: SILENT, REKEYED: "Host key for server does not ma
 healthy = cache(verify_base.machine)
 
 
+@cache
+def voters_set(voters):
+    """A KRaft controller's set, which names these voters."""
+    file = shapes.FileSeen("", 0o644, "root", f"controller.quorum.voters={voters}")
+    return shapes.SetSeen(*"aaaaa", {"a": {"controller.properties": file}})
+
+
 @dataclass
 class Machine:
     state: str = UP
-    tree: bool = True  # ZooKeeper's data
-    log: bool = True  # Kafka's
+    tree: bool = True  # its voter's data
+    log: bool = True  # Kafka's; on KRaft a broker does not start without
+    formatted: bool = True  # its voter's folder; on KRaft a voter does not start without
     record: Narrowed | None = None
     left_out: bool = False
     replacing: bool = False
@@ -35,7 +44,7 @@ class Machine:
 
 class World:
     def __init__(self, cluster):
-        self.cluster, self.clock = cluster, 0
+        self.cluster, self.clock, self.kraft = cluster, 0, cluster.metadata == "kraft"
         self.of = {name: Machine(log=name in cluster.hosts) for name in cluster.nodes}
         self.ids = {host.broker_id: name for name, host in cluster.hosts.items()}
         self.isr = {replicas: replicas for replicas in combinations(self.ids, 3)}
@@ -51,10 +60,12 @@ class World:
 
     def serving(self):
         there = [n for n in self.members() if n in self.up() and not self.of[n].left_out]
+        there = [n for n in there if self.of[n].formatted or not self.kraft]
         return there if 2 * sum(self.of[n].tree for n in there) > len(self.members()) else []
 
     def registered(self):
-        return {n for n, name in self.ids.items() if name in self.up() and self.serving()}
+        up = [name for name in self.up() if self.of[name].log or not self.kraft]
+        return {n for n, name in self.ids.items() if name in up} if self.serving() else set()
 
     def settle(self):
         if serving := self.serving():
@@ -71,13 +82,13 @@ class World:
     def strike(self, fates):
         for name, fate in fates.items():
             if fate == DESTROYED:
-                self.of[name] = Machine(DESTROYED, tree=False, log=False)
+                self.of[name] = Machine(DESTROYED, tree=False, log=False, formatted=False)
             elif fate == OFF and self.of[name].state == UP:
                 self.of[name].state = OFF
         self.settle()
 
     def key(self):
-        return (tuple(self.cluster.nodes), repr(self.of), tuple(self.isr.values()))
+        return (self.kraft, tuple(self.cluster.nodes), repr(self.of), tuple(self.isr.values()))
 
     def has_lost_records(self):
         return any(not any(self.of[self.ids[n]].log for n in isr) for isr in self.isr.values())
@@ -86,17 +97,20 @@ class World:
 
     def snapshot(self):
         cluster, up, serving, live = self.cluster, self.up(), self.serving(), self.registered()
-        lines = tuple(
-            f"server.{v.zookeeper_id}={v.address}:2888:3888"
-            for name, v in cluster.voters.items()
-            if name in self.members()
-        )
+        lines = tuple(map(cluster.members.get, self.members()))
         voters = {n: shapes.VoterSeen(complaint="" if n in up else SILENT) for n in cluster.voters}
+        for name in (n for n in voters if self.kraft and not self.of[n].formatted):
+            voters[name] = shapes.VoterSeen(complaint=SILENT)
         for name in serving:
             role = "leader" if name == serving[0] else "follower"
             voters[name] = shapes.VoterSeen(role, lines, len(serving) - 1)
         at = {number: cluster.brokers[self.ids[number]] for number in live}
-        brokers = {n: shapes.BrokerSeen(at, "" if n in up else SILENT) for n in cluster.hosts}
+        answering = [self.ids[number] for number in live] if self.kraft else up
+        brokers = {
+            n: shapes.BrokerSeen(at, "" if n in answering else SILENT) for n in cluster.hosts
+        }
+        active = cluster.controller_ids[serving[0]] if self.kraft and serving else None
+        controller = active or min(live, default=None)
         parts = tuple(
             Partition(next((n for n in isr if n in live), -1), replicas, isr)
             for replicas, isr in self.isr.items()
@@ -105,12 +119,13 @@ class World:
         return Snapshot(
             0.0,
             voters,
-            shapes.Registry(at, "abc", min(live, default=None), "" if serving else "no quorum"),
+            shapes.Registry(at, "abc", controller, "" if serving else "no quorum"),
             brokers,
             shapes.TopicsSeen(topic) if live else shapes.TopicsSeen(complaint="no broker answers"),
             {n: self._seen(n) for n, m in self.of.items() if m.state == UP or self._noted(m)},
             {n: WHY[m.state] for n, m in self.of.items() if m.state != UP and not self._noted(m)},
             overrides={name: shapes.OverridesSeen() for name in cluster.hosts},
+            by=up[0] if up and all(voter.complaint for voter in voters.values()) else "",
         )
 
     @property
@@ -122,10 +137,16 @@ class World:
 
     def _seen(self, name):
         machine, like = self.of[name], healthy("kafka1" if name in self.cluster.hosts else name)
+        voter = self.cluster.quorum
+        units = {**like.units, voter.unit: like.units["zookeeper.service"]}
+        sets = {**like.sets, voter.service: like.sets["zookeeper"]}
+        if self.kraft:
+            sets[voter.service] = voters_set(",".join(self.cluster.members.values()))
         return replace(
             like,
-            units=like.units if machine.state == UP else {},
-            sets=like.sets if machine.state == UP else {},
+            units=units if machine.state == UP else {},
+            sets=sets if machine.state == UP else {},
+            voter_cluster_id="abc" if self.kraft and machine.formatted else "",
             meta_properties=like.meta_properties if machine.log else {},
             voter_data=machine.tree and name in self.cluster.voters,
             ensemble=machine.record,
@@ -177,7 +198,7 @@ class World:
         plan = ensemble.rejoin(self.cluster, host, self.sights())
         assert isinstance(plan, ensemble.Widen), plan
         numbers = tuple(sorted({*plan.record.voters, self.cluster.voters[host].zookeeper_id}))
-        self.of[host].tree, self.of[host].left_out = True, False
+        self.of[host].tree, self.of[host].formatted, self.of[host].left_out = True, True, False
         for name in (host, *plan.voters):
             self.of[name].record = None if plan.ends else replace(plan.record, voters=numbers)
         self.settle()
@@ -202,6 +223,7 @@ class World:
         for name in names:
             self.of[name].state, self.of[name].replacing = UP, False
         if how is Route.JOIN:
+            self.format(names, voters=not any(self.of[name].record for name in self.up()))
             members = self.members()
             for name in sorted(self.cluster.voters.keys() & names, key=lambda n: n not in members):
                 if any(self.of[other].record for other in self.up()):
@@ -209,6 +231,14 @@ class World:
             return
         for machine in self.of.values():
             machine.tree, machine.record, machine.left_out = how is Route.ANEW, None, False
+            machine.formatted = False
+        if how is Route.ANEW:
+            self.format(self.of)
+
+    def format(self, names, voters=True):
+        for name in names:
+            self.of[name].formatted |= voters
+            self.of[name].log |= name in self.cluster.hosts
 
     def rescue(self, _, options):
         live, gone = self.registered(), options["--gone"].split(",")
@@ -217,7 +247,7 @@ class World:
             if live & set(isr) or not {"all", f"trades/{number}"} & named:
                 continue
             hosts = tuple(self.ids[n] for n in replicas)
-            copies = {name: Copy(1, 1) for name in hosts if name in self.up()}
+            copies = {name: Copy(1, 1) for name in hosts if name in self.up() and self.of[name].log}
             alive, last = frozenset(self.ids[n] for n in live), tuple(self.ids[n] for n in isr)
             plan = election(Stranded("trades", number, last, hosts, copies, {}, {}, alive), gone)
             assert isinstance(plan, Election), plan
@@ -229,4 +259,5 @@ class World:
         assert any(machine.log for machine in self.of.values())
         for machine in self.of.values():
             machine.tree, machine.record, machine.left_out = True, None, False
+        self.format(self.of)
         self.isr = {replicas: replicas for replicas in self.isr}

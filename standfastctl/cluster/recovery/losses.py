@@ -5,9 +5,13 @@
 
 from __future__ import annotations
 
+import re
+
+from standfastctl.cluster import modes
+from standfastctl.cluster.health.servers import leading
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import in_use
-from standfastctl.cluster.observed.seen import BARE, Snapshot
+from standfastctl.cluster.observed.seen import BARE, MachineSeen, Snapshot
 from standfastctl.cluster.recovery.under_way import inside, narrowed
 
 # How paramiko refuses a host key that differs from known_hosts, and one that is not in it.
@@ -26,7 +30,7 @@ def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
     for name, host in cluster.hosts.items():
         machine = seen.machines.get(name)
         starts = machine and (machine.runs("kafka.service") or machine.is_enabled("kafka.service"))
-        if not host.zookeeper_id and host.broker_id not in serving and not starts:
+        if not host.voter_id and host.broker_id not in serving and not starts:
             found.append(name)
     return found
 
@@ -38,12 +42,32 @@ def never_deployed(cluster: Cluster, seen: Snapshot) -> list[str]:
     return [name for name in cluster.nodes if name in bare]
 
 
+def emptied(cluster: Cluster, seen: Snapshot) -> dict[str, list[str]]:
+    """Return, by machine, the servers that were healthy once, and cannot start because their data
+    folder is no longer formatted. Without a quorum there are none: that must come back first, and
+    a restore or a rejoin formats its voters itself.
+    """
+    if not (modes.of(cluster).formatted and leading(seen.voters)):
+        return {}
+    voters, outside = members(cluster, seen), removed(cluster, seen)
+
+    def empty(name: str, machine: MachineSeen) -> list[str]:
+        broker = name in cluster.hosts and not machine.meta_properties
+        voter = name in voters and not machine.voter_cluster_id
+        services = ["kafka"] * broker + [cluster.quorum.service] * voter
+        return [service for service in services if machine.set_of(service).good]
+
+    there = (name for name in cluster.nodes if name in seen.machines and name not in outside)
+    return {name: found for name in there if (found := empty(name, seen.machines[name]))}
+
+
 def to_replace(cluster: Cluster, seen: Snapshot) -> list[str]:
     """Return the machines that stand in the place of a member of the cluster: those that are bare,
-    show another host key while no server answers there, or are being replaced.
+    show another host key while no server answers there, are emptied, or are being replaced.
     """
-    served = seen.served("zookeeper") or seen.served("kafka")
+    served = seen.served(cluster.quorum.service) or seen.served("kafka")
     bare, outside = never_deployed(cluster, seen), removed(cluster, seen)
+    empty = emptied(cluster, seen)
 
     def is_new(name: str) -> bool:
         why = seen.silence(name)
@@ -55,6 +79,7 @@ def to_replace(cluster: Cluster, seen: Snapshot) -> list[str]:
         name
         for name in cluster.nodes
         if is_begun(seen, name)
+        or name in empty
         or (is_new(name) and name not in outside and not is_new_voter(cluster, seen, name))
     ]
 
@@ -68,9 +93,10 @@ def is_new_voter(cluster: Cluster, seen: Snapshot, name: str) -> bool:
     """Whether the inventory gives a machine a vote that no deployed voter knows of."""
     if name not in cluster.voters:
         return False
-    line = f"server.{cluster.voters[name].zookeeper_id}="
-    files = [text for m in seen.machines.values() for text in in_use.files(m, "zookeeper").values()]
-    return bool(files) and not any(line in text for text in files)
+    number = cluster.members[name].partition(cluster.voters[name].address)[0]  # without the address
+    service, entry = cluster.quorum.service, re.compile(rf"\b{re.escape(number)}")
+    files = [text for m in seen.machines.values() for text in in_use.files(m, service).values()]
+    return bool(files) and not any(map(entry.search, files))
 
 
 def has_log(seen: Snapshot, name: str) -> bool:
@@ -85,7 +111,7 @@ def members(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 
 def holders(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return the members that were seen to hold ZooKeeper's current data, hosts first.
+    """Return the members that were seen to hold the current metadata, hosts first.
 
     If a voter was left out of a last stand whose record no machine has, that ensemble is gone. The
     data that remain are older than the brokers' logs, and do not count.

@@ -8,6 +8,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.model import Cluster, Host
@@ -43,16 +44,51 @@ def unknown(
     address: str, sets: Mapping[str, Iterable[FileSet]], others: Mapping[str, MachineSeen]
 ) -> bool:
     """Whether a service of another machine runs on files that should name `address`, and do not."""
+    pattern = rf"\b{re.escape(address)}:"
+    return any(
+        _lacks(pattern, s, seen) for name, seen in others.items() for s in sets.get(name, ())
+    )
+
+
+def unaware(
+    cluster: Cluster, names: Collection[str], sets: Mapping[str, Iterable[FileSet]], seen: Snapshot
+) -> list[tuple[str, FileSet]]:
+    """Return the services, with their machines, that must learn a new voter's address before it
+    starts: with a static quorum, its clients. The other voters learn it from a leader's messages.
+    """
+    moved = [rf"\b{re.escape(at)}\b" for n, at in cluster.voter_addresses.items() if n in names]
+    return [
+        (name, wanted)
+        for name, machine in seen.machines.items()
+        if modes.of(cluster).static and name not in names
+        for wanted in sets.get(name, ())
+        if wanted.unit not in (None, cluster.quorum.unit)
+        if any(_lacks(address, wanted, machine) for address in moved)
+    ]
+
+
+def _lacks(pattern: str, wanted: FileSet, seen: MachineSeen) -> bool:
+    """Whether a service runs on files that should match `pattern`, and do not."""
 
     def names(files: Mapping[str, str]) -> bool:
-        return any(re.search(rf"\b{re.escape(address)}:", text) for text in files.values())
+        return any(re.search(pattern, text) for text in files.values())
 
-    return any(
-        names(wanted.files) and not names(runs)
-        for name, seen in others.items()
-        for wanted in sets.get(name, ())
-        if (runs := in_use.files(seen, wanted.service))
-    )
+    runs = in_use.files(seen, wanted.service)
+    return bool(runs) and names(wanted.files) and not names(runs)
+
+
+def unready(cluster: Cluster, seen: Snapshot, restarted: Iterable[tuple[str, FileSet]] = ()) -> str:
+    """Return why no broker may restart now, or "". The `restarted` services must run their sets."""
+    for name, wanted in restarted:
+        machine = seen.machines.get(name)
+        runs = (
+            machine and machine.runs(wanted.unit or "") and machine.set_of(wanted.service).running
+        )
+        if runs != wanted.fingerprint:
+            return f"{wanted.unit} on {name} does not run with the new address yet"
+    cluster = replace(cluster, without=cluster.without.union(losses.removed(cluster, seen)))
+    found = [*gates.brokers(cluster, seen), *health.whole(seen.topics, cluster.dead_brokers)]
+    return str(found[0]) if found else ""
 
 
 def lives(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
@@ -60,7 +96,7 @@ def lives(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
     Return "" if the others see them as dead. Without a quorum only a voter itself can tell.
     """
     if serving := [name for name in names if seen.voter(name).state]:
-        return f"ZooKeeper on {serving[0]} is a {seen.voter(serving[0]).state}"
+        return f"{cluster.quorum.title} on {serving[0]} is a {seen.voter(serving[0]).state}"
     if not health.leading(seen.voters):
         return ""
     others = [n for n in losses.members(cluster, seen) if n not in (*names, *cluster.without)]
@@ -70,7 +106,7 @@ def lives(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
         return f"not all could be asked: {why}"
     following = sum(voter.state == "follower" for voter in voters)
     if any((voter.synced or 0) > following for voter in voters):
-        return "ZooKeeper's leader has one follower more than the other voters"
+        return f"{cluster.quorum.title}'s leader has one follower more than the other voters"
     for host in (cluster.hosts[name] for name in names if name in cluster.hosts):
         if at := seen.registry.brokers.get(host.broker_id):
             return f"broker {host.broker_id} is registered at {at}"

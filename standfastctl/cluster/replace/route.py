@@ -22,11 +22,9 @@ from standfastctl.cluster.words import Places, listed, places
 class Route(Enum):
     """How new machines get into the cluster."""
 
-    JOIN = "ZooKeeper has a quorum: they join it, and their replicas are filled"
+    JOIN = "the voters have a quorum: they join it, and their replicas are filled"
     NARROW = "the voters with data are a minority: they become the ensemble first"
-    RESTORE = (
-        "no voter has ZooKeeper's data: they are installed, and `standfastctl restore` follows"
-    )
+    RESTORE = "no voter has data: they are installed, and `standfastctl restore` follows"
     ANEW = "no broker's disk is left: the cluster begins empty"
 
 
@@ -97,14 +95,14 @@ def _anew(cluster: Cluster, names: Sequence[str], discard: bool) -> Route | Refu
 
 
 def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Refused:
-    """Decide where ZooKeeper has no leader."""
+    """Decide where the voters have no leader."""
     members, holders = losses.members(cluster, seen), losses.holders(cluster, seen)
     unseen = members if holders else list(cluster.nodes)
     if away := [name for name in unseen if name in cluster.without]:
-        why = f"ZooKeeper has no quorum, and {listed(away)} may hold the newest data"
+        why = f"{cluster.quorum.title} has no quorum, and {listed(away)} may hold the newest data"
         return Refused(why, f"switch {listed(away)} on; or else standfastctl status")
     if 2 * len(holders) > len(members):
-        why = f"ZooKeeper has no leader, though {listed(holders)} have its data"
+        why = f"{cluster.quorum.title} has no leader, though {listed(holders)} have its data"
         return Wait(why, f"standfastctl status; then {again}")
     return Route.NARROW if holders else Route.RESTORE
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.recovery import losses
@@ -32,7 +33,7 @@ def way_back(cluster: Cluster, seen: Snapshot, explain: Explain) -> tuple[list[C
         return ([*first, *rest], []) if explain.led else (first, rest)
     without = replace(cluster, without=frozenset(explain.gone))
     how = route(without, explain.new, seen)
-    new = _new(seen, explain, how)
+    new = _new(cluster, seen, explain, how)
     return (first, [new, *rest]) if isinstance(how, Wait) else ([*first, new], rest)
 
 
@@ -61,12 +62,16 @@ def _bare(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         return []
     votes = any(losses.is_new_voter(cluster, seen, name) for name in explain.bare)
     what = f"nothing of Standfast is on {listed(explain.bare)}"
-    return [Cause(what, "standfastctl move-voter" if votes else "standfastctl deploy")]
+    return [Cause(what, modes.advice(cluster, "move-voter") if votes else "standfastctl deploy")]
 
 
-def _new(seen: Snapshot, explain: Explain, how: Route | Refused) -> Cause:
+def _new(cluster: Cluster, seen: Snapshot, explain: Explain, how: Route | Refused) -> Cause:
     """Report the machines that stand in the place of destroyed ones."""
-    what = f"a new machine stands in the place of {listed(explain.new)}"
+    empty = losses.emptied(cluster, seen)
+    new = [name for name in explain.new if name not in empty]
+    found = [f"a new machine stands in the place of {listed(new)}"] if new else []
+    found += [f"a data folder on {listed(empty)} is empty (is its disk mounted?)"] if empty else []
+    what = "; ".join(found)
     if all(losses.is_begun(seen, name) for name in explain.new):
         what = f"the replacement of {listed(explain.new)} is under way, or was interrupted"
     if isinstance(how, Route):
@@ -82,10 +87,12 @@ def _no_data(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         return []
     if holders:
         what = f"only {listed(holders)} still {'has' if len(holders) == 1 else 'have'}"
-        return [Cause(f"{what} ZooKeeper's data", f"standfastctl last-stand {holders[0]}")]
+        return [
+            Cause(f"{what} {cluster.quorum.title}'s data", f"standfastctl last-stand {holders[0]}")
+        ]
     if not any(losses.has_log(seen, name) for name in cluster.hosts):
         return [Cause("no voter and no broker has any data", "standfastctl deploy")]
-    what = "no voter has ZooKeeper's data; the brokers' logs are there"
+    what = f"no voter has {cluster.quorum.title}'s data; the brokers' logs are there"
     return [
         Cause(
             what,
@@ -100,7 +107,7 @@ def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]
     if not narrowed(seen.machines.values()):
         return []
     members = losses.members(cluster, seen)
-    what = f"ZooKeeper's ensemble is narrowed to {listed(members)} since a last stand"
+    what = f"{cluster.quorum.title}'s ensemble is narrowed to {listed(members)} since a last stand"
     outside = [name for name in cluster.voters if name not in members]
     if not outside:  # the last rejoin was interrupted before it removed the records
         return [Cause(f"{what}: its end was interrupted", f"standfastctl rejoin {members[-1]}")]

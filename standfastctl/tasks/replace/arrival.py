@@ -5,16 +5,19 @@ machine that it replaces is off.
 from __future__ import annotations
 
 import json
+import shlex
 import subprocess
 import sys
-from collections.abc import Sequence
+import time
+from collections.abc import Iterable, Sequence
 from functools import partial
 
 from rich.console import Console
 
 from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import REPLACEMENT, STATE
 from standfastctl.cluster.maintenance.commands import LOCKED, unlocked
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import UNITS, Cluster
 from standfastctl.cluster.replace import decide
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.system import needs
@@ -22,6 +25,7 @@ from standfastctl.cluster.words import listed
 from standfastctl.errors import ToolError
 from standfastctl.paths import PROJECT
 from standfastctl.queries.system import system
+from standfastctl.tasks.lock import me
 from standfastctl.tasks.recovery.fence import switch_off
 
 PYTHON = 600.0  # seconds for apt to bring Python
@@ -70,6 +74,22 @@ def old_is_off(cluster: Cluster, console: Console, name: str, word: bool, yes: b
         question = f"type {name} if the old machine is switched off, and will stay so: "
         if not tasks.typed("replace", question, [name], ALONE):
             connect.die("replace: nothing was changed")
+
+
+def record(cluster: Cluster, names: Iterable[str]) -> None:
+    """Write on these machines that their replacement has begun. Raises OSError."""
+    content = shlex.quote(json.dumps({"since": time.time(), "by": me()}))
+    write = sh(f"mkdir -p {STATE}", f"echo {content} > {REPLACEMENT}", f"sync {REPLACEMENT}")
+    tasks.all_of(tasks.run_on(cluster, names, write))
+
+
+def admit_emptied(cluster: Cluster, name: str, services: Iterable[str]) -> None:
+    """Begin the replacement of emptied data folders. A server may still run on its deleted files:
+    once killed, it waits at its start gate for the format. Raises OSError.
+    """
+    for service in services:
+        connect.run(cluster, name, sh(f"(systemctl kill --signal=KILL {UNITS[service]} || true)"))
+    record(cluster, [name])
 
 
 def _bring_python(cluster: Cluster, name: str) -> None:

@@ -7,9 +7,7 @@ on the new machine's disk tells it from the old one; that record is removed last
 
 from __future__ import annotations
 
-import json
 import os
-import shlex
 import subprocess
 import sys
 import time
@@ -19,16 +17,15 @@ from rich.console import Console
 
 from standfast.supervision import turns
 from standfastctl import connect, tasks
-from standfastctl.cluster.files.layout import REPLACEMENT, STATE
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.files.layout import REPLACEMENT
+from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.recovery import losses
 from standfastctl.cluster.recovery.ensemble import Refused
 from standfastctl.cluster.recovery.under_way import last_stand, narrowed
 from standfastctl.cluster.replace import decide
-from standfastctl.cluster.replace.route import Route, Wait, command, hopeless, route
-from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.replace.route import Loss, Route, Wait, command, hopeless, route
 from standfastctl.cluster.words import listed, places
 from standfastctl.connect.inventory import WITHOUT
 from standfastctl.errors import RemoteError, ending
@@ -38,15 +35,16 @@ from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit import refill
 from standfastctl.tasks.audit.screen import show
 from standfastctl.tasks.deploy import Part, deploy
-from standfastctl.tasks.lock import Lock, me
+from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.reassignment.throttle import lift, rate_of, throttled
 from standfastctl.tasks.recovery import ensemble, rejoin, rescue
 from standfastctl.tasks.recovery.last_stand import narrow_to
-from standfastctl.tasks.replace import arrival, copies, host_key
+from standfastctl.tasks.replace import arrival, copies, host_key, moved
 from standfastctl.tasks.roll.dynamic import elect_preferred
 from standfastctl.tasks.roll.roll import Roll
 
 GONE = 30.0  # seconds for the old machine's sessions to end
+ELECTS = 10  # looks for which a loss must last: a guardian may be about to elect a survivor
 SETTLES = 180.0  # seconds for leaders and consumers to be where they belong
 ROLLED = 180  # seconds that a process may take to be healthy again
 
@@ -100,7 +98,8 @@ class Replacement:
         began, seen = time.monotonic(), self.look()
         todo = [name for name in self.names if not losses.is_begun(seen, name)]
         new = [name for name in todo if name in losses.never_deployed(self.cluster, seen)]
-        for name in (name for name in todo if name not in new):
+        emptied = losses.emptied(self.cluster, seen)
+        for name in (name for name in todo if name not in (*new, *emptied)):
             if why := seen.silence(name):
                 raise RemoteError(f"{name}: {why}")
             self.console.print(f"{name}: Standfast runs there, and no replacement is under way")
@@ -111,6 +110,8 @@ class Replacement:
         self.route(seen)
         if new:
             self.admit(new, off, yes)
+        for name in filter(emptied.__contains__, todo):
+            arrival.admit_emptied(self.cluster, name, emptied[name])
         if self.route(seen := self.look(), SETTLES) is Route.NARROW:
             narrow_to(self.cluster, self.console, losses.holders(self.cluster, seen))
         code = self.follow(self.route(self.look(), SETTLES))
@@ -143,16 +144,19 @@ class Replacement:
         hosts = [host for name, host in self.cluster.hosts.items() if name in self.names]
         addresses = [self.cluster.nodes[name].address for name in self.names]
         others = {name: of for name, of in seen.machines.items() if name not in self.names}
-        moved = any(decide.unknown(address, self.sets, others) for address in addresses)
-        everywhere = moved or decide.shut_out(self.sets, others)
+        elsewhere = any(decide.unknown(address, self.sets, others) for address in addresses)
+        everywhere = elsewhere or decide.shut_out(self.sets, others)
         if lost := hopeless(self.cluster, self.names, seen):
             rescue.begin_empty(self.cluster, lost)
             self.console.print(f"{places(lost)} begins empty")
         with throttled(self.cluster, decide.copied(seen.topics, hosts), self.rate):
+            if decide.unaware(self.cluster, self.names, self.sets, seen):
+                self.deploy(Part.BROKERS, everywhere)
+                self.fill(hosts)
+                moved.announce(self.cluster, self.console, self.sets, self.names, self.lock)
             self.deploy(Part.SERVICES, everywhere)
             self.rejoin()
-            for host in hosts:
-                copies.fill(self.cluster, self.console, host)
+            self.fill(hosts)
             # Kafka writes a topic's settings whole: removing the throttle could undo the guardian.
             seen = self.settle()
         if left := lift(self.cluster):
@@ -160,7 +164,7 @@ class Replacement:
         whole = not (last_stand(seen) or narrowed(seen.machines.values()))
         if whole:
             self.deploy(Part.ALL)
-        if whole and moved and (code := self.roll()):
+        if whole and elsewhere and (code := self.roll()):
             return code
         code = self.sinks() if hosts else 0
         self.forget()
@@ -168,6 +172,11 @@ class Replacement:
             return self.verify() or code
         print("the other machines are not back yet; next: standfastctl status")
         return code
+
+    def fill(self, hosts: Sequence[Host]) -> None:
+        """Wait until the replicas of these hosts are in sync."""
+        for host in hosts:
+            copies.fill(self.cluster, self.console, host)
 
     def say(self, what: str) -> None:
         """A line about the machines."""
@@ -179,9 +188,11 @@ class Replacement:
 
     def route(self, seen: Snapshot, seconds: float = 0) -> Route:
         """Return the route, or exit with its refusal. Waits `seconds` for the others to heal."""
+        doubts = ELECTS
         for _ in turns(seconds, ensemble.EVERY):
             how = route(self.cluster, self.names, seen, self.discard)
-            if not (seconds and isinstance(how, Wait)):
+            doubts -= isinstance(how, Loss)
+            if not (seconds and doubts and isinstance(how, Wait | Loss)):
                 break
             seen = self.look()
         if isinstance(how, Refused) and seconds:
@@ -201,9 +212,7 @@ class Replacement:
                 self.console.print(f"{name}: see that {host.external} is forwarded to {listener}")
         gone = f"the old {listed(new)} to be gone"
         ensemble.until(lambda: decide.lives(self.cluster, new, self.look()), GONE, gone)
-        content = shlex.quote(json.dumps({"since": time.time(), "by": me()}))
-        write = sh(f"mkdir -p {STATE}", f"echo {content} > {REPLACEMENT}", f"sync {REPLACEMENT}")
-        tasks.all_of(tasks.run_on(self.cluster, new, write))
+        arrival.record(self.cluster, new)
 
     def forget(self) -> None:
         """Remove the records: the machines are members like the others."""
@@ -212,7 +221,7 @@ class Replacement:
     def put_voters_aside(self) -> None:
         """Put aside the data that voters still hold: they describe logs that are gone or newer."""
         for name, machine in self.look().machines.items():
-            if name in self.cluster.voters and machine.set_of("zookeeper").current:
+            if name in self.cluster.voters and machine.set_of(self.cluster.quorum.service).current:
                 ensemble.step(self.cluster, name, "wipe")
                 ensemble.step(self.cluster, name, "whole")
 

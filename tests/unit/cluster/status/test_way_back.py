@@ -24,6 +24,8 @@ SHAPES = {
     "no witnesses": replace(LAB, witnesses={}),
     "five brokers, three voters": replace(LAB, hosts=LAB.hosts | MORE, witnesses={}),
 }
+KRAFT = {f"KRaft, {name}": replace(of, metadata="kraft") for name, of in list(SHAPES.items())[:2]}
+SHAPES |= KRAFT
 
 
 @pytest.fixture(autouse=True)
@@ -44,6 +46,7 @@ def follow(world, before=()):
         if found.state == "full":
             assert world.up() == list(world.of)
             return []
+        assert not (world.kraft and "zookeeper" in found.line.lower()), found.line
         world.do(found.next)
         KNOWN[key] = [(found.next, found.causes[0].what), *follow(world, (*before, key))]
     return KNOWN[key]
@@ -74,8 +77,15 @@ def left_out(world):
     world.do("switch them on")
 
 
-@pytest.mark.parametrize("before", [World.settle, stale, narrowed, half_rejoined, left_out])
-@pytest.mark.parametrize("shape", SHAPES)
+def cases(shapes, *befores):
+    """Five voters on KRaft take seconds for each earlier state, so they get the first alone."""
+    every = product(shapes, befores)
+    return [case for case in every if case[0] != "KRaft, witnesses" or case[1] is befores[0]]
+
+
+@pytest.mark.parametrize(
+    ("shape", "before"), cases(SHAPES, World.settle, stale, narrowed, half_rejoined, left_out)
+)
 def test_every_mix_has_a_way_back(shape, before):
     for fates in mixes(SHAPES[shape]):
         world = World(SHAPES[shape])
@@ -111,6 +121,41 @@ def test_voters_that_lost_their_data_have_a_way_back(shape):
         world.settle()
         restored = any(do.startswith("standfastctl restore") for do, _ in follow(world))
         assert restored == (not any(kept))
+
+
+@pytest.mark.parametrize(("shape", "before"), cases(KRAFT, World.settle, stale, narrowed))
+def test_emptied_data_folders_have_a_way_back(shape, before):
+    """Any of the brokers', and the controllers' on none of the hosts, the first few, or all."""
+    hosts = list(KRAFT[shape].hosts)
+    for logs, voters in product(product((True, False), repeat=3), (0, 1, 2, 3, 5)):
+        if not any(logs) and voters > 1:
+            continue  # nothing is left, and a deploy begins anew
+        if before is narrowed and voters > 2:
+            continue  # the only current voter: a restore must wait for the machines that are off
+        world = World(KRAFT[shape])
+        before(world)
+        for name, log in zip(hosts, logs, strict=True):
+            world.of[name].log = log
+        for machine in list(world.of.values())[:voters]:
+            machine.tree = machine.formatted = False
+        world.settle()
+        lost, steps = world.has_lost_records(), follow(world)
+        assert not lost or any(" lost" in what or "restore" in do for do, what in steps), steps
+
+
+def test_an_emptied_data_folder_is_formatted_by_a_replacement():
+    world = World(KRAFT["KRaft, witnesses"])
+    world.of["kafka2"].log = False
+    ((do, what),) = follow(world)
+    assert do == "standfastctl replace kafka2"
+    assert what == "a data folder on kafka2 is empty (is its disk mounted?)"
+
+
+@pytest.mark.parametrize("shape", KRAFT)
+def test_two_destroyed_hosts_are_replaced_by_one_command_on_kraft(shape):
+    world = World(KRAFT[shape])
+    world.strike(dict.fromkeys(("kafka1", "kafka2"), DESTROYED))
+    assert [do for do, _ in follow(world)][1:] == ["standfastctl replace kafka1,kafka2"]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import io
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from types import SimpleNamespace
 from typing import Any
 
@@ -14,7 +14,7 @@ from rich.console import Console
 
 from standfastctl import connect
 from standfastctl.cluster.observed.seen import BARE
-from standfastctl.cluster.replace.route import Route
+from standfastctl.cluster.replace.route import Loss, Route
 from standfastctl.tasks.deploy import Part
 from standfastctl.tasks.replace import arrival, copies, host_key, replace
 from standfastctl.tasks.replace.replace import Replacement
@@ -167,6 +167,31 @@ def test_the_others_learn_a_new_address_once_the_copies_are_in_sync(
     monkeypatch.setattr(Replacement, "roll", lambda _: done.append("roll") or 0)
     run()
     assert done == [*FIRST, *FILLED, "roll", *LAST]
+
+
+def test_a_controller_at_a_new_address_starts_only_once_the_brokers_know_it(done, monkeypatch):
+    monkeypatch.setattr(replace.decide, "unaware", lambda *_: ["kafka on kafka1"])
+    monkeypatch.setattr(replace.moved, "announce", lambda *_: done.append("announce"))
+    run()
+    assert done == [*FIRST, "throttle", Part.BROKERS, "copies", "announce", *FILLED[1:], *LAST]
+
+
+def test_an_emptied_data_folder_is_replaced_without_a_word_on_the_old_machine(done, monkeypatch):
+    looks(monkeypatch, "healthy")
+    monkeypatch.setattr(replace.losses, "emptied", lambda *_: {"kafka2": ["kafka"]})
+    monkeypatch.setattr(connect, "run", lambda *words: done.append("kill" * ("kill" in words[2])))
+    run()
+    assert done == ["host key", "kill", "record", *FILLED, *LAST]
+
+
+@pytest.mark.parametrize("lasts", [replace.ELECTS - 1, replace.ELECTS])
+def test_a_loss_is_stated_only_if_no_guardian_elects_a_survivor(lasts, done, monkeypatch):
+    answers = iter([Route.JOIN] * 2 + [Route.NARROW] + [Loss("lost", "")] * lasts + [Route.JOIN])
+    monkeypatch.setattr(replace, "route", lambda *_: next(answers))
+    monkeypatch.setattr(replace.ensemble, "EVERY", 0)
+    with suppress(SystemExit):
+        run()
+    assert (Part.SERVICES in done) == (lasts < replace.ELECTS)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,50 @@
+"""Tell the other machines a KRaft controller's new address, before that controller starts.
+
+A broker looks the active controller up in its own file. If the new one were elected first, the
+brokers with the old address would be fenced. A roll cannot do this: its gates need every voter.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
+
+from rich.console import Console
+
+from standfastctl import connect
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.replace import decide
+from standfastctl.cluster.roll import commands
+from standfastctl.queries import ask
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.recovery import ensemble
+
+BACK = 600.0  # seconds for a restarted broker to be in sync again
+
+Sets = Mapping[str, Sequence[FileSet]]
+
+
+def announce(
+    cluster: Cluster, console: Console, sets: Sets, names: Collection[str], lock: Lock
+) -> None:
+    """Restart, one at a time, the services that lack the address of a voter among `names`. Each
+    restart waits until all replicas are in sync. Raises OSError.
+    """
+
+    def look() -> Snapshot:
+        return snapshot(ask.everything(cluster, sets, disks=False))
+
+    def lacks(*restarted: tuple[str, FileSet]) -> str:
+        return decide.unready(cluster, look(), restarted)
+
+    what = "every broker to be in sync"
+    for name, wanted in decide.unaware(cluster, names, sets, look()):
+        ensemble.until(lacks, BACK, what)
+        lock.keep()
+        console.print(f"{wanted.service} on {name}: restarting it with the new address")
+        restart = commands.restart(wanted.service, wanted.unit or "", wanted.fingerprint)
+        connect.run(cluster, name, restart)
+        ensemble.until(partial(lacks, (name, wanted)), BACK, what)
