@@ -1,4 +1,4 @@
-"""Labs for the benchmarks, each with a network of its own: inventory/lab-three.yml, changed."""
+"""Labs for the benchmarks, each with a network of its own and a changed inventory."""
 
 from __future__ import annotations
 
@@ -26,6 +26,8 @@ from standfastctl.lab.machine import Lab, LabError, enter
 
 FOLDER = connect.ROOT / "build" / "bench"
 LIMIT = 1800  # seconds for one command
+# By mode: the inventory that is changed, and its key for a voter's number.
+BASES = {"zookeeper": ("lab-three.yml", "zookeeper_id"), "kraft": ("lab-kraft.yml", "voter_id")}
 AS_IN_PRODUCTION = sh("rm /etc/systemd/system.conf.d/lab.conf", "systemctl daemon-reexec")
 
 
@@ -33,28 +35,37 @@ class Site:
     """A lab and its inventory. `checkout` has the Standfast that deploys and runs it."""
 
     def __init__(
-        self, number: int, brokers: int = 3, witnesses: int = 0, tls: bool = True, **more: Any
+        self,
+        number: int,
+        brokers: int = 3,
+        witnesses: int = 0,
+        tls: bool = True,
+        metadata: str = "zookeeper",
+        **more: Any,
     ) -> None:
         """Nothing runs yet. `number` (0 to 9) tells labs apart; `more` as for `change`."""
         self.folder, self.checkout = FOLDER / f"lab-{number}", connect.ROOT
         self.folder.mkdir(parents=True, exist_ok=True)
         self.limit, self.said = LIMIT, ""
         net = f"198.18.{200 + number}"
-        self._tree = yaml.safe_load((connect.ROOT / "inventory/lab-three.yml").read_text()) | {
+        base, voter = BASES[metadata]
+        self._tree = yaml.safe_load((connect.ROOT / "inventory" / base).read_text()) | {
             "name": "bench",
             "lab": f"bench{number}",
             "security": {"authority": f"{self.folder}/authority"},
             "firewall": {"controllers": [f"{net}.1"], "clients": [f"{net}.2"], "ssh_ports": [22]},
             "hosts": {
                 f"kafka{n}": {"address": f"{net}.{10 + n}", "broker_id": n}
-                | ({"zookeeper_id": n} if n <= 3 else {})
+                | ({voter: n} if n <= 3 else {})
                 for n in range(1, brokers + 1)
             },
             "witnesses": {
-                f"witness{n}": {"address": f"{net}.{90 + n}", "zookeeper_id": 3 + n}
+                f"witness{n}": {"address": f"{net}.{90 + n}", voter: 3 + n}
                 for n in range(1, witnesses + 1)
             },
         }
+        for key in ("hardened", "alert"):
+            self._tree.pop(key, None)
         for key in () if tls else ("security", "firewall"):
             del self._tree[key]
         ssh = {"config": f"{self.folder}/ssh_config", "known_hosts": f"{self.folder}/known_hosts"}
@@ -75,16 +86,16 @@ class Site:
         self.change(kafka={"settings": {**old, "queued.max.requests": more}})
 
     @contextmanager
-    def bare(self) -> Iterator[Site]:
-        """New machines for the block, whose Java has both compilers as in production. Ends the
-        program with a sentence where something inside fails.
+    def bare(self, java: bool = False) -> Iterator[Site]:
+        """New machines for the block, whose Java has both compilers as in production; with `java`
+        it is installed already. Ends the program with a sentence where something inside fails.
         """
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         try:
             try:
                 with outside():
                     self.lab.down()
-                    self.lab.up()
+                    self.lab.up(bare=() if java else None)
                 self.enter()
                 self.everywhere(AS_IN_PRODUCTION)
                 yield self

@@ -38,7 +38,7 @@ def versions(cluster: Cluster) -> dict[str, str]:
         "python": platform.python_version(),
         "kernel": platform.release(),
     }
-    if cluster.quorum.service == "zookeeper":  # KRaft's controllers run from Kafka's archive
+    if cluster.zookeeper:  # KRaft's controllers run from Kafka's archive
         found["zookeeper"] = cluster.zookeeper.archive.name
     script = f"PATH={BIN}:$PATH; java -version 2>&1 | head -n 1"
     script += "; . /etc/os-release; echo $PRETTY_NAME; nproc"

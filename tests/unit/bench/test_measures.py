@@ -9,9 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench import contest, failover
-from bench.failover import standstill
+from bench import contest, failover, turn
+from bench.fenced import Fencings
 from bench.relay import relay
+from bench.turn import DEFAULTS, KRAFT, OURS, PLAIN, standstill
+from standfast.kraft.records import Record
 from tests.unit.verify_base import lab
 
 
@@ -65,16 +67,30 @@ def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
     assert rows == [[" 2 (1 to 3) n=2 ", " 8 n=1 ", " 5 n=1 "], [" 4 n=1 ", "  ", "  "]]
 
 
-def test_a_commit_that_is_compared_with_is_printed_and_not_kept(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+@pytest.mark.parametrize(
+    ("measured", "tables"),
+    [
+        (["commit abc", OURS], {}),
+        ([KRAFT, OURS], {"modes-broker": [OURS, KRAFT]}),
+        (["commit abc", OURS, PLAIN, DEFAULTS], {"failover-broker": [OURS, PLAIN, DEFAULTS]}),
+    ],
+)
+def test_a_row_is_kept_only_with_all_of_its_tables_contestants(monkeypatch, measured, tables):
     kept = {}
     monkeypatch.setattr(contest, "keep", lambda name, found, *_: kept.update({name: list(found)}))
     monkeypatch.setattr(contest, "publish_summary", lambda *_, **__: None)
     one = {"s": [1.0], contest.BUSY: [1.0], contest.STOLEN: [0.0]}
-    failover.publish({"broker": {"commit abc": one, failover.OURS: one}}, tls=False)
-    assert kept == {"failover-broker": [failover.OURS]}
-    assert "commit abc" in capsys.readouterr().out
+    failover.publish({"broker": dict.fromkeys(measured, one)}, tls=False)
+    assert kept == tables
+
+
+def test_a_broker_that_was_fenced_for_a_moment_is_noted_and_a_new_one_is_not() -> None:
+    image, new = Fencings(), {"broker": 2, "epoch": 0, "endpoints": [], "fenced": True}
+    changes = [{"broker": 2, "fenced": fenced} for fenced in (-1, 1, -1)]
+    log = [("RegisterBroker", new), *(("BrokerRegistrationChange", of) for of in changes)]
+    for offset, (kind, fields) in enumerate(log):
+        image.apply(Record(kind=kind, fields=fields, offset=offset, epoch=1))
+    assert image.copy().noted == [(2, 2)]
 
 
 @pytest.mark.parametrize(
@@ -87,12 +103,9 @@ def test_a_commit_that_is_compared_with_is_printed_and_not_kept(
 )
 def test_a_hang_stops_the_servers_that_its_rung_names_and_no_other(monkeypatch, rung, stopped):
     cluster, stream, signal = lab(), Mock(), Mock()
-    leading = f"{cluster.voters['witness1'].address}:"
+    stream.seen.voters.configure_mock(controlling="kafka", serve=lambda: "witness1")
     stream.seen.controller.return_value = "kafka2"
-    monkeypatch.setattr(failover.hosts, "signal", signal)
-    monkeypatch.setattr(
-        failover, "zookeeper_mode", lambda at, _: "leader" if leading in at else "follower"
-    )
-    monkeypatch.setattr(failover.Turn, "rung", lambda *given: given[-1]())
-    failover.Turn(failover.OURS, Mock(cluster=cluster), {}).single(rung, stream)
+    monkeypatch.setattr(turn.hosts, "signal", signal)
+    monkeypatch.setattr(turn.Turn, "rung", lambda *given: given[-1]())
+    turn.Turn(OURS, Mock(cluster=cluster), {}).single(rung, stream)
     assert [call.args[1:] for call in signal.mock_calls] == [(*of, "STOP") for of in stopped]

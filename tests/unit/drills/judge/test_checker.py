@@ -13,6 +13,7 @@ from standfastctl.drills.judge import checker, copies
 from standfastctl.drills.judge.checker import RULES
 from standfastctl.drills.judge.history import Acknowledged, History
 from standfastctl.drills.judge.readback import Read
+from standfastctl.drills.voters import kraft
 from standfastctl.drills.voters.zookeeper import unequal
 
 AT = 1_700_000_000_000
@@ -274,3 +275,18 @@ def test_trees_that_differ_are_seen(other: dict[str, str], words: str) -> None:
 
 def test_equal_trees_are_well() -> None:
     assert unequal({"kafka1": {"/a": "1 0"}, "kafka2": {"/a": "1 0"}}) == []
+
+
+@pytest.mark.parametrize(
+    ("other", "begin", "words"),
+    [
+        ({"end": 95}, 0, ""),
+        ({"digest": "b"}, 0, "the logs differ between the offsets 0 and 90: kafka1 a, kafka2 b"),
+        ({"end": 89}, 0, "kafka2: its log ends at 89, and 90 is committed"),
+        ({"damage": "0.log: bad"}, 0, "kafka2: 0.log: bad"),
+        ({}, 90, "no committed batch is in every log: one begins at 90"),
+    ],
+)
+def test_the_controllers_logs_must_be_equal_as_far_as_they_are_committed(other, begin, words):
+    log = {"end": 90, "digest": "a", "damage": ""}
+    assert "".join(kraft.unequal({"kafka1": log, "kafka2": log | other}, begin, 90)) == words
