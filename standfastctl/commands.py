@@ -115,11 +115,18 @@ def command(
         "witnesses": "none or two, in the same form",
         "user": "the SSH user, who needs sudo without a password (default: as ssh would choose)",
         "ssh_config": "an SSH client configuration to use in place of ~/.ssh/config",
+        "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4); it cannot be changed later",
     },
     needs_inventory=False,
 )
 def init(
-    _: Context, dir: str, hosts: str = "", witnesses: str = "", user: str = "", ssh_config: str = ""
+    _: Context,
+    dir: str,
+    hosts: str = "",
+    witnesses: str = "",
+    user: str = "",
+    ssh_config: str = "",
+    metadata: str = "zookeeper",
 ) -> int:
     """Create a project folder with an inventory.
 
@@ -128,7 +135,7 @@ def init(
     """
     from standfastctl import init
 
-    return init.main(Path(dir), hosts, witnesses, user, ssh_config)
+    return init.main(Path(dir), hosts, witnesses, user, ssh_config, metadata)
 
 
 @command(

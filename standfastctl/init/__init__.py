@@ -34,15 +34,25 @@ IGNORED = "/inventory/secrets/\n/build/\n/journal/\nbackup-*.tar*\nstandfast-*.r
 # Without --hosts. These addresses are reserved for documentation (RFC 5737): no machine has them.
 PLACEHOLDERS = "192.0.2.11,192.0.2.12,192.0.2.13"
 PLACEHOLDER_NETWORK = "192.0.2.0/24"
+ARCHIVES = {"zookeeper": "build/dist/kafka-3.9.2.tar", "kraft": "build/dist/kafka-4.4.0.tar"}
 SECONDS = 10  # for ssh to read its configuration
 Machines = Sequence[tuple[str, str]]  # name and address
 
 
-def main(folder: Path, hosts: str, witnesses: str, user: str, ssh_config: str) -> int:
+def main(
+    folder: Path,
+    hosts: str,
+    witnesses: str,
+    user: str,
+    ssh_config: str,
+    metadata: str = "zookeeper",
+) -> int:
     """Write the project, print the next steps, and return 0. Exits with 2 on a wrong option.
     Raises RefusedError if a file is in the way.
     """
     folder = folder.expanduser()
+    if metadata not in ARCHIVES:
+        die(f"init: --metadata: must be {' or '.join(ARCHIVES)}, is {shown(metadata)}", code=2)
     brokers = _machines("--hosts", hosts or PLACEHOLDERS, "kafka")
     voters = _machines("--witnesses", witnesses, "witness")
     if len(voters) not in (0, 2):
@@ -68,6 +78,8 @@ def main(folder: Path, hosts: str, witnesses: str, user: str, ssh_config: str) -
         controllers=sorted(filter(None, sources)) or [PLACEHOLDER_NETWORK],
         ports=sorted({int(one["port"]) for one in options}),
         example=read(HOME / EXAMPLE),
+        metadata=metadata,
+        archive=ARCHIVES[metadata],
         hosts=brokers,
         witnesses=voters,
         voting=5 if len(brokers) >= 5 and not voters else 3,

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from standfastctl import init, project
+from standfastctl.archives import servers
 from standfastctl.cluster.inventory.load import load
 from standfastctl.errors import RefusedError
 
@@ -18,8 +19,8 @@ def create(tmp_path, monkeypatch):
     config.write_text("Host kafka2\n Port 2222\nHost 10.0.* 192.0.2.*\n User ops\n")
     monkeypatch.setattr(init, "_source", lambda _: "10.0.9.5")
 
-    def create(hosts=THREE, witnesses="", user=""):
-        init.main(tmp_path / "new", hosts, witnesses, user, str(config))
+    def create(hosts=THREE, witnesses="", user="", **more):
+        init.main(tmp_path / "new", hosts, witnesses, user, str(config), **more)
         return load(tmp_path / "new" / init.INVENTORY, tmp_path / "new")
 
     return create
@@ -36,6 +37,13 @@ def test_the_inventory_needs_no_editing(create, tmp_path, capsys):
     assert (cluster.path.parent / schema).is_file()
     assert "/inventory/secrets/" in (tmp_path / "new/.gitignore").read_text().split()
     assert "#" not in capsys.readouterr().out.partition("Next:")[2]
+
+
+@pytest.mark.parametrize(("options", "mode"), [({}, "zookeeper"), ({"metadata": "kraft"}, "kraft")])
+def test_each_mode_gets_the_kafka_that_is_built_for_it(options, mode, create):
+    cluster = create(witnesses="10.0.0.14,10.0.0.15", **options)
+    assert (cluster.metadata, len(cluster.voters)) == (mode, 5)
+    assert cluster.kafka.archive.name == servers.place(servers.KAFKA[mode]).name
 
 
 @pytest.mark.parametrize(("hosts", "witnesses", "voters"), [(4, 0, 3), (6, 0, 5), (5, 2, 5)])
@@ -70,6 +78,7 @@ def test_loopback_is_no_address_for_the_firewall():
         ({"witnesses": "10.0.0.14"}, "two or none"),
         ({"witnesses": "10.0.0.14,10.1.0.1"}, "choose one with --user"),
         ({"user": "a, port: 1"}, "ssh.user"),
+        ({"metadata": "raft"}, "--metadata: must be zookeeper or kraft, is raft"),
     ],
 )
 def test_a_wrong_option_writes_nothing(options, says, create, tmp_path, capsys):
