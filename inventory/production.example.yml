@@ -124,6 +124,7 @@ zookeeper:
 # controller:
 #   heap: 512M                              # default: 128M
 #   settings: {}
+#   metadata_version: "4.4"                 # ends an upgrade: no older Kafka starts after the next roll
 
 # Standfast creates the topics, and never shrinks or deletes one. Names have letters, digits, dots,
 # hyphens and underscores.

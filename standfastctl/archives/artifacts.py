@@ -16,7 +16,7 @@ from standfastctl.archives.stamp import OUT
 from standfastctl.cluster.files.layout import OURS, PROGRAMS
 from standfastctl.cluster.files.render import Artifact, Artifacts
 from standfastctl.cluster.model import Cluster, Script, Server
-from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
+from standfastctl.cluster.settings.protocol import FIRST, PROTOCOL, is_older, newest
 from standfastctl.paths import PROJECT
 
 KEPT = 12  # hexadecimal digits of a SHA-256 in a folder's name
@@ -52,13 +52,20 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
 
 
 def _fits(kafka: Layout, cluster: Cluster) -> None:
-    """Raise BuildError unless this Kafka has the major version of the cluster's mode."""
+    """Raise BuildError unless this Kafka has the major version of the cluster's mode, and knows
+    its metadata version.
+    """
     ours = servers.place(servers.KAFKA[cluster.metadata])
     major = ours.name.removeprefix("kafka-").partition(".")[0]
+    least = cluster.controller.metadata_version or FIRST
     if not kafka.version.startswith(f"{major}."):
         needs = f"Standfast runs Kafka {major} on {cluster.quorum.title}"
-        remedy = f"name build/dist/{ours.name} as kafka.archive"
-        raise BuildError(str(kafka.path), f"is Kafka {kafka.version}, and {needs}: {remedy}")
+    elif cluster.metadata == "kraft" and is_older(newest(kafka.version), least):
+        needs = f"metadata version {least} needs Kafka {least} or newer"
+    else:
+        return
+    remedy = f"name build/dist/{ours.name} as kafka.archive"
+    raise BuildError(str(kafka.path), f"is Kafka {kafka.version}, and {needs}: {remedy}")
 
 
 def _locked(name: str) -> Artifact:

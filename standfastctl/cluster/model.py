@@ -208,11 +208,13 @@ class Server:
 @dataclass(frozen=True)
 class Controller:
     """KRaft's controllers, which run from the brokers' archive: the JVM's heap, and the settings
-    that the inventory overrides.
+    that the inventory overrides. `metadata_version` is the release ("4.4") to which a roll raises
+    the metadata, or "" to leave it as it is.
     """
 
     heap: fields.Heap = "128M"
     settings: fields.Settings = field(default_factory=dict)
+    metadata_version: fields.Text = ""
 
 
 @dataclass(frozen=True)

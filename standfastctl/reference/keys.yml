@@ -73,6 +73,7 @@ Server:
 Controller:
   heap: The JVM's heap.
   settings: Overrides of the controllers' properties, under their full names. Those that they share with the brokers belong under `kafka.settings`.
+  metadata_version: 'The release, in quotes, to which a roll raises the metadata version: `"4.3"` or `"4.4"`. No older Kafka starts afterwards. Default: it stays as it is; a new cluster has 4.3.'
 
 Ports:
   kafka: The brokers' listener for clients and replication.

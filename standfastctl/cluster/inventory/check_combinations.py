@@ -6,9 +6,11 @@ from collections.abc import Iterator, Mapping
 
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.model import Collector, Consumer
+from standfastctl.cluster.problems import shown
 from standfastctl.cluster.settings.catalogue import catalogue
 from standfastctl.cluster.settings.disk import DAY_MS, Demand, too_small
 from standfastctl.cluster.settings.legal import whole
+from standfastctl.cluster.settings.protocol import LEVELS
 from standfastctl.cluster.settings.values import broker_defaults, promise_facts
 
 KAFKA = "kafka.settings"
@@ -27,6 +29,9 @@ def check_together(d: Draft) -> None:
         _disk(d)
     _zookeeper_sessions(d)
     _kraft_sessions(d)
+    if d.controller and (version := d.controller.metadata_version) not in ("", *LEVELS):
+        known = " or ".join(f'"{release}"' for release in LEVELS)
+        d.problem("controller.metadata_version", f"must be {known}, is {shown(version)}")
     for name, consumer in d.consumers.items():
         if consumer is not None:
             _consumer_sessions(d, consumer, f"consumers.{name}.settings")

@@ -1,5 +1,5 @@
 """The protocol that brokers speak among themselves: each release of Kafka has its own, and knows
-all older ones.
+all older ones. With KRaft the metadata version takes its place.
 """
 
 from __future__ import annotations
@@ -7,6 +7,8 @@ from __future__ import annotations
 from standfastctl.cluster.settings.catalogue import names
 
 PROTOCOL = "inter.broker.protocol.version"
+LEVELS = {"4.3": 30, "4.4": 33}  # each release's newest level of the feature metadata.version
+FIRST = "4.3"  # that of a new cluster (standfast.on_disk.format)
 
 
 def newest(version: str) -> str:
