@@ -2,6 +2,8 @@
 
 python -m drills.capture machine-dead disk-full       into tests/unit/snapshots; `all` is every one
 
+Those of a KRaft lab go into the folder kraft/ there.
+
 Each state is waited for, and healed after it. It kills what it runs on: INVENTORY must be a lab.
 Exit 0: all stored, 1: not, 2: wrong usage.
 """
@@ -66,7 +68,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         connect.die("this kills what it runs on: INVENTORY must name a lab", code=2)
     cluster = connect.begin("capture")
     sets, lab = rendered(cluster), Lab.load(cluster.path)
-    FOLDER.mkdir(exist_ok=True)
     try:
         for name in names:
             if name == UNREADABLE:
@@ -133,8 +134,9 @@ def trimmed(answers: Mapping[str, Any], sets: Sets) -> dict[str, Any]:
         host: {s.service: s.fingerprint for s in mine} for host, mine in sets.items()
     }
     for answer in _answered(found["voters"]):
-        answer["conf"] = _lines(answer["conf"], "server.")
-        answer["mntr"] = _lines(answer["mntr"], *(f"{name}\t" for name in FIGURES))
+        if "conf" in answer:
+            answer["conf"] = _lines(answer["conf"], "server.")
+            answer["mntr"] = _lines(answer["mntr"], *(f"{name}\t" for name in FIGURES))
     for topic in found["topics"].get("topics", {}).values():
         for part in ("settings", "own"):
             topic[part] = {n: v for n, v in topic[part].items() if n in TOPIC}
@@ -195,7 +197,10 @@ def store(name: str, cluster: Cluster, answers: Mapping[str, Any]) -> Path:
         text = re.sub(rf"(?<![\d.]){re.escape(machine.address)}(?![\d.])", there, text)
     if len(text) > MOST:
         raise OSError(f"{name}: {len(text):,} bytes; a snapshot takes at most {MOST:,}")
+    if cluster.metadata == "kraft":
+        name = f"kraft/{name.removeprefix('zookeeper-')}"
     path = FOLDER / f"{name}.json"
+    path.parent.mkdir(exist_ok=True)
     path.write_text(text)
     return path
 

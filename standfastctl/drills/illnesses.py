@@ -199,22 +199,22 @@ def one_replica(it: Patient) -> Iterator[Shown]:
 
 @contextmanager
 def zookeeper_out_of_sync(it: Patient) -> Iterator[Shown]:
-    """A ZooKeeper follower stands still: it answers nobody, and its leader counts one fewer."""
+    """A follower stands still: it answers nobody, and its leader counts one fewer."""
     followers = [n for n in it.cluster.hosts if it.well.voters[n].state == "follower"]
     host, most = followers[-1], len(it.cluster.voters) - 1
-    hosts.signal(it.cluster, host, "zookeeper.service", "STOP")
+    hosts.signal(it.cluster, host, it.cluster.quorum.unit, "STOP")
     try:
         yield lambda seen: any(
             v.state == "leader" and v.synced == most - 1 for v in seen.voters.values()
         )
     finally:
-        hosts.signal(it.cluster, host, "zookeeper.service", "CONT")
+        hosts.signal(it.cluster, host, it.cluster.quorum.unit, "CONT")
 
 
 @contextmanager
 def zookeeper_no_quorum(it: Patient) -> Iterator[Shown]:
     """Three of five voters are stopped; the brokers go on, and nothing can be changed."""
-    with stopped(it.cluster, "zookeeper.service", "kafka3", *it.cluster.witnesses):
+    with stopped(it.cluster, it.cluster.quorum.unit, "kafka3", *it.cluster.witnesses):
         yield (
             lambda seen: (
                 bool(seen.registry.complaint)

@@ -14,7 +14,7 @@ import pytest
 from standfast.page import history
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.monitoring.agent import beans
+from standfastctl.cluster.monitoring.agent import exported
 from standfastctl.drills import hosts, monitor
 from standfastctl.drills.fab import fab
 from standfastctl.drills.stream import Stream
@@ -24,12 +24,16 @@ from tests.lab.conftest import Figure, inventory_with
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
 MEMORY = 30e6  # bytes that node_exporter may take
+AGENTS = {"zookeeper": ("kafka", "zookeeper"), "kraft": ("kafka-kraft", "kafka-controller")}
+OTHER_BOARD = {"zookeeper": "kraft", "kraft": "ensemble"}
 
 
 def expressions(cluster: Cluster) -> list[str]:
     """Every one of dashboards/, as Grafana would send it."""
     found = []
     for path in (connect.ROOT / "dashboards").glob("*.json"):
+        if path.stem == OTHER_BOARD[cluster.metadata]:
+            continue
         text = path.read_text().replace("$cluster", cluster.name)
         board = json.loads(text.replace("$__rate_interval", "2m"))
         asked = [target for panel in board["panels"] for target in panel["targets"]]
@@ -42,7 +46,9 @@ def test_every_expression_of_the_dashboards_and_every_bean_has_an_answer(
     cluster: Cluster, tmp_path: Path
 ) -> None:
     address = monitor.address(cluster)
-    left = expressions(cluster) + [f"{who}_{name}" for who, of in beans().items() for name in of]
+    left = expressions(cluster) + [
+        name for who in AGENTS[cluster.metadata] for name in exported(who)
+    ]
 
     def answered() -> bool:
         left[:] = [one for one in left if not history.ask(address, one)]

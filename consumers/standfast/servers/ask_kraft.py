@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from standfast.servers.ask_kafka import Answer
 
 TITLE, REQUEST, BROKERS_CONTROL = "KRaft", "DescribeQuorum", False
-LAG = 5.0  # seconds that a follower may be behind: it fetches twice a second
+LAG = 5.0  # seconds that a follower may be behind; it fetches at least once a second
 VOTERS = "controller.quorum.voters"
 LISTENER = "SSL"  # the brokers' listener for Standfast's own clients
 

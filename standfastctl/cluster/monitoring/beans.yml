@@ -34,7 +34,7 @@ zookeeper:
   watches: ["org.apache.ZooKeeperService:name0=*,name1=*,name2=*,name3=InMemoryDataTree", WatchCount, 1, Watches that clients have set.]
 
 kafka-kraft:
-  metadata_lag_seconds: ["kafka.server:type=broker-metadata-metrics", last-applied-record-lag-ms, 0.001, Age of the last metadata record that this broker has applied. The controller writes two a second.]
+  metadata_lag_seconds: ["kafka.server:type=broker-metadata-metrics", last-applied-record-lag-ms, 0.001, Age of the last metadata record that this broker has applied. The controller writes one each second.]
   metadata_load_errors_total: ["kafka.server:type=broker-metadata-metrics", metadata-load-error-count, 1, Metadata records that this broker could not read.]
   metadata_apply_errors_total: ["kafka.server:type=broker-metadata-metrics", metadata-apply-error-count, 1, Metadata changes that this broker could not apply.]
 

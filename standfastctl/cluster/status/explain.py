@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.servers import leading
 from standfastctl.cluster.model import Cluster
@@ -22,6 +23,7 @@ Steps = Mapping[tuple[str, str], Due]
 Missing = Mapping[tuple[str, str], FileSet]
 
 
+KAFKA = ("kafka", "kafka.service")
 STARTING = 60.0  # seconds that a new process may take before it is called ill
 NEW = 300.0  # seconds of uptime after which a process's restarts no longer count
 
@@ -80,12 +82,9 @@ class Explain:
         """Say why a host's broker is silent, unregistered or unaware of a live broker; or None."""
         broker = self.seen.broker(name)
         if broker.complaint:
-            return self._service(name, "kafka", "kafka.service", _silence(broker.complaint))
+            return self._service(name, *KAFKA, _silence(broker.complaint))
         if not lives(self.cluster, self.seen, name):
-            why = f"is not registered in {self.cluster.quorum.title}"
-            if self.cluster.hosts[name].broker_id in self.seen.registry.fenced:
-                why = "is fenced by the active controller"
-            return self._service(name, "kafka", "kafka.service", why)
+            return self._unlisted(name)
         hosts = self.cluster.hosts
         known = {hosts[n].broker_id for n in hosts if lives(self.cluster, self.seen, n)}
         if known - broker.brokers.keys():
@@ -134,6 +133,18 @@ class Explain:
             )
             for down, hosts in same.items()
         ]
+
+    def _unlisted(self, name: str) -> Down:
+        """Explain a broker that answers, and that the voters do not count as alive."""
+        why = f"is not registered in {self.cluster.quorum.title}"
+        if self.cluster.hosts[name].broker_id in self.seen.registry.fenced:
+            why = "is fenced, and gets no partitions"
+        elif modes.of(self.cluster).registrations and not self.unit(name, *KAFKA):
+            # It answers, so it was registered. A stop would wait for a controlled shutdown.
+            kill = "systemctl kill --signal=KILL kafka.service on {hosts}"
+            do = f"standfastctl status --watch: its probe restarts it; or else {kill}"
+            return Down("has lost its registration, and gets a new one only at a start", do)
+        return self._service(name, *KAFKA, why)
 
     def _is_gone(self, name: str) -> bool:
         servers = (self.seen.voter(name), self.seen.broker(name))

@@ -41,6 +41,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
     return [
         *reach(cluster, seen),
         *removed(explain),
+        *left_behind(cluster, seen),
         *supervision(cluster, seen, explain),
         *disks(cluster, seen),
         *limits(cluster, seen),
@@ -83,6 +84,17 @@ def removed(explain: Explain) -> list[Cause]:
     )
     what = "{} is no part of the cluster: it was removed, or not added yet"
     return [Cause(what.format(name), do.format(name), "full") for name in explain.removed]
+
+
+def left_behind(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note KRaft's registrations of stopped brokers that the inventory does not name."""
+    known = {host.broker_id for host in cluster.hosts.values()}
+    tool = 'kafka-cluster.sh unregister --bootstrap-server "$KAFKA" -c "$KAFKA_CLIENT"'
+    what = "broker {} is gone but still registered: Kafka may give it replicas of new topics"
+    return [
+        Cause(what.format(number), f"on a host, as root: {tool} --id {number}", "full")
+        for number in sorted(seen.registry.fenced - known)
+    ]
 
 
 def supervision(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:

@@ -20,6 +20,7 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.status import authority
 from standfastctl.cluster.status.causes import causes, certificates, unasked
 from standfastctl.cluster.status.explain import (
+    KAFKA,
     Cause,
     Explain,
     Missing,
@@ -34,8 +35,6 @@ from standfastctl.cluster.status.stored import consumers
 from standfastctl.cluster.status.unseen import undecided, unseen
 from standfastctl.cluster.status.writes import Writes
 from standfastctl.cluster.words import listed
-
-KAFKA = ("kafka", "kafka.service")
 
 
 @dataclass(frozen=True)
