@@ -88,8 +88,8 @@ def test_a_plan_names_what_restarts_and_what_does_not_and_changes_nothing(
 
 
 def test_what_a_cluster_with_data_is_refused_is_an_error(cluster: Cluster, tmp_path: Path) -> None:
-    kraft = cluster.metadata == "kraft"
-    number, port = ("voter_id", "controller") if kraft else ("zookeeper_id", "zookeeper_election")
+    number = cluster.voter_key
+    port = "controller" if cluster.metadata == "kraft" else "zookeeper_election"
     changed = inventory_with(
         cluster, tmp_path, **{f"hosts__kafka3__{number}": 9, f"ports__{port}": 3889},
         topics__trades__partitions=3, kafka__settings={"offsets.topic.num.partitions": "20"},

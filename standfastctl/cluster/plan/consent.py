@@ -182,9 +182,9 @@ def _of_defaults(cluster: Cluster, machines: Machines) -> Iterator[Refusal]:
 
 def _defaults(cluster: Cluster, settings: Mapping[str, str]) -> dict[str, str]:
     """Return what brokers with these settings give each Loss, by its setting."""
-    values = broker_defaults(cluster_facts(cluster), settings)
+    values = broker_defaults(cluster_facts(cluster), settings, cluster.metadata)
     pairs = ((loss.setting, _on_brokers(loss.setting)) for loss in (*LOSSES, OFFSETS))
-    return {setting: values.get(name, default(name)) for setting, name in pairs}
+    return {setting: values.get(name, default(name, cluster.metadata)) for setting, name in pairs}
 
 
 def _on_brokers(setting: str) -> str:

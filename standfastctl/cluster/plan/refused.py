@@ -21,7 +21,7 @@ from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.metadata import deployed_with
 from standfastctl.cluster.plan.tolerated import new_warnings
-from standfastctl.cluster.plan.voters import VOTER_IDS, in_files
+from standfastctl.cluster.plan.voters import in_files
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.catalogue import fill, fixed, names
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
@@ -98,7 +98,7 @@ def _differences(
 ) -> dict[str, tuple[str, str]]:
     """Return (in use, asked for) of each fixed value that would change, by its fixed.yml name."""
     rendered = {s.service: s.files for s in sets}
-    voter, voter_id = cluster.quorum.service, VOTER_IDS[cluster.metadata]
+    voter, voter_id = cluster.quorum.service, f"hosts.NAME.{cluster.voter_key}"
     wanted = _values(rendered.get("kafka", {})) | in_files(rendered.get(voter, {})).fixed
     there = _values(in_use.files(seen, "kafka")) | in_files(in_use.files(seen, voter)).fixed
     # The ids stored with the data count more than those in the configuration.

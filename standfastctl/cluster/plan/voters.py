@@ -10,7 +10,6 @@ from standfastctl.cluster.files.difference import properties
 from standfastctl.cluster.model import CONTROLLER_IDS
 
 ADDRESS = "hosts.NAME.address"
-VOTER_IDS = {"zookeeper": "hosts.NAME.zookeeper_id", "kraft": "hosts.NAME.voter_id"}
 
 
 @dataclass(frozen=True)
