@@ -12,9 +12,9 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.connect import authority
 from standfastctl.drills import hosts
 from standfastctl.drills.fab import fab
-from standfastctl.drills.hosts import unit
+from standfastctl.drills.hosts import Unit, unit
 from standfastctl.drills.wait import LONG, wait_until
-from standfastctl.tasks.identity import renew
+from standfastctl.tasks.identity import look, renew, restart
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
 from tests.lab.conftest import Figure
 
@@ -22,6 +22,13 @@ LIFE = 150.0  # seconds that certificates are good for, to see what comes after
 BACK = 180.0  # target in seconds
 
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
+
+
+def only_kraft_restarted(cluster: Cluster, before: dict[str, dict[str, Unit]]) -> None:
+    """Every server has restarted on KRaft, and none with ZooKeeper."""
+    now = servers(cluster)
+    same = {now[host][name] == unit for host, of in before.items() for name, unit in of.items()}
+    assert same == {cluster.metadata == "zookeeper"}
 
 
 def test_all_certificates_are_renewed_under_a_stream(cluster: Cluster, figure: Figure) -> None:
@@ -34,7 +41,7 @@ def test_all_certificates_are_renewed_under_a_stream(cluster: Cluster, figure: F
             stream.faults[-1].acknowledged.worst,
             PAUSE,
         )
-    assert servers(cluster) == before
+    only_kraft_restarted(cluster, before)
     went_well(fab(cluster.path, "certs"))  # the consumers show theirs as well
 
 
@@ -50,7 +57,7 @@ def test_other_authorities_take_over_under_a_stream(cluster: Cluster, figure: Fi
             with stream.fault(what := " ".join(["fab", *words])):
                 went_well(fab(cluster.path, *words))
             figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-    assert servers(cluster) == before
+    only_kraft_restarted(cluster, before)
     assert not {*old.values()} & {*authority.of(cluster).certificates.values()}
     with flowing(cluster, "authority", LITTLE):
         went_well(fab(cluster.path, "reboot", first))
@@ -67,8 +74,12 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
             with monkeypatch.context() as patch:
                 patch.setattr(authority, "LIFE", timedelta(seconds=LIFE))
                 patch.setattr(connect, "begin", lambda _: cluster)
+                # On KRaft all restart at once: one at a time they would outlast LIFE.
+                patch.setattr(restart, "_lacking", lambda _, asked, *__: list(asked))
                 assert renew.main("all") == 0
-            time.sleep(LIFE)
+            held, _ = look.everything(cluster, processes=False)
+            last = max(one.until for one in held if one.until and one.machine in cluster.nodes)
+            time.sleep(max(0.0, last.timestamp() + 1 - time.time()))
             hosts.signal(cluster, dead, "kafka.service")
             wait_until(
                 lambda: unit(cluster, dead, "kafka.service").restarts > 0, LONG, "it to fail"

@@ -7,6 +7,7 @@ import pytest
 
 from standfast import clients
 from standfastctl.drills.fab import fab
+from tests.drills.test_certificates import only_kraft_restarted
 from tests.drills.test_roll import LITTLE, flowing, servers, went_well
 
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
@@ -26,5 +27,5 @@ def test_a_lost_authority_is_replaced_under_load(cluster, tmp_path, monkeypatch)
     monkeypatch.setenv(clients.IDENTITY, str(folder / "operator"))
     with flowing(cluster, "retire", LITTLE):
         went_well(fab(cluster.path, "authority", "--retire"))
-    assert servers(cluster) == before
+    only_kraft_restarted(cluster, before)
     went_well(fab(cluster.path, "certs"))

@@ -2,6 +2,8 @@
 
 INVENTORY=inventory/lab-four.yml .venv/bin/python -m lab up
 INVENTORY=inventory/lab-four.yml .venv/bin/pytest -m drill tests/drills/test_reassign.py
+
+lab-kraft-four.yml is the same on KRaft.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ pytestmark = pytest.mark.drill
 def three(cluster: Cluster, tmp_path: Path) -> Path:
     """The lab's inventory without its fourth broker, deployed."""
     if NEW not in cluster.hosts:
-        pytest.skip("needs INVENTORY=inventory/lab-four.yml")
+        pytest.skip("needs INVENTORY=inventory/lab-four.yml, or lab-kraft-four.yml")
     tree = yaml.safe_load(cluster.path.read_text())
     del tree["hosts"][NEW]
     path = tmp_path / "three.yml"
@@ -97,6 +99,8 @@ def test_a_fourth_broker_joins_and_goes(
             assert done.code == 0, done.text
         gone = replicas(cluster)
         assert all(4 not in of for of in gone.values())
+        registry = snapshot.snapshot(ask.everything(cluster, {}, ["registry"])).registry
+        assert {*registry.brokers, *registry.fenced} == {1, 2, 3}
         for place, of in joined.items():
             assert set(of) - {4} <= set(gone[place]), "a copy moved that need not"
         no_limit_is_left(cluster)
