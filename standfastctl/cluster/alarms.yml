@@ -19,6 +19,12 @@ offline:
   after: 1.2 s
   by: guardian
   do: power on a host of that ISR
+unclean-election:
+  only: kraft
+  means: a broker dropped out while its guardian had it elected, and Kafka took a replica that may lack acknowledged records
+  after: at once
+  by: guardian
+  do: copy that partition's folder on the hosts whose brokers are down before they start, then run `standfastctl audit`
 gate-kafka:
   means: the start gate holds a broker back, because it would lead with a damaged replica
   after: a minute after the start at most

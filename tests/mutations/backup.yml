@@ -45,8 +45,8 @@ consumers/standfast/gate/broker.py:
   tests: [standfast/gate/test_broker]
   without:
     - why: No broker starts while ZooKeeper has lost its tree, or has not all of it again.
-      text: 'if why := whose.stranger(args.data, seen.cluster):'
-      becomes: 'if why := "":'
+      text: disk.refusal(args.data, args.broker_id, seen)
+      becomes: "str()"
 
 consumers/standfast/on_disk/copies.py:
   tests: [standfast/gate/test_broker]

@@ -31,9 +31,6 @@ consumers/standfast/guardian/guardian.py:
 consumers/standfast/guardian/decide.py:
   tests: [standfast/guardian/test_guardian, standfast/guardian/test_table, standfast/guardian/test_world]
   without:
-    - why: A record that is written alone is on the disk before it is acknowledged.
-      text: '"flush.messages": "1"}'
-      becomes: '"flush.messages": "1000"}'
     - why: The first of three that start together is no survivor.
       text: return seconds >= (BELIEF if noted or seen.met.intersection(brokers) else STARTING)
       becomes: return seconds >= BELIEF
@@ -55,6 +52,13 @@ consumers/standfast/guardian/decide.py:
     - why: What somebody set on a topic meanwhile is theirs.
       text: if own.get(k) == ALONE[k] != v}
       becomes: if ALONE[k] != v}
+
+consumers/standfast/quorum/interface.py:
+  tests: [standfast/guardian/test_guardian]
+  without:
+    - why: A record that is written alone is on the disk before it is acknowledged.
+      text: '"flush.messages": "1"}'
+      becomes: '"flush.messages": "1000"}'
 
 consumers/standfast/quorum/registry.py:
   tests: [standfast/quorum/test_registry]

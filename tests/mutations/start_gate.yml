@@ -29,7 +29,7 @@ consumers/standfast/gate/broker.py:
       text: time.sleep(LINGERS)
       becomes: pass
     - why: A registration from before a power cut does not count as a broker that lives.
-      text: answers = _answering(seen.brokers) if foreign else frozenset()
+      text: answers = _answering(seen.brokers) if foreign and not seen.controlled else frozenset()
       becomes: answers = frozenset(seen.brokers)
     - why: A look that failed is no ground for a start.
       text: return f"{quorum.title} does not say any more which copies are in sync ({again})"
@@ -62,7 +62,7 @@ consumers/standfast/gate/decide.py:
       text: return Step.HELD
       becomes: return Step.START
     - why: A broker with a damaged copy waits while another of the set may lead.
-      text: return Step.AWAIT_LEADER if led else rest
+      text: return Step.AWAIT_LEADER if led and not others.controlled else rest
       becomes: return rest
     - why: A set without whole copies is not left to the controller.
       text: return Step.AWAIT_OTHERS

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING
 
-from standfast.gate import held, whose
+from standfast.gate import held, kraft_disk, whose
 from standfast.gate.decide import Others, Step, step
 from standfast.on_disk import small_files
 from standfast.on_disk.copies import Data, Fault
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     import argparse
 
 ADDRESS = "STANDFAST_BROKER"  # its own "host:port"; no option, which an older gate would refuse
+DISKS = {"zookeeper": whose, "kraft": kraft_disk}
 HEARD = 2.0  # seconds for another broker's answer; it is asked again and again
 EVERY = 1.0  # seconds between two looks
 FASTER = 5 * EVERY  # seconds past the deadline, where others change the same in-sync set
@@ -37,7 +38,8 @@ def run(args: argparse.Namespace) -> int:
     Returns 0 where the broker may start, else 1: the reason was told.
     """
     everything = bool(args.whole and args.whole.exists())
-    quorum = connect.connect(*connect.voters(args))
+    metadata, voters = connect.voters(args)
+    quorum, disk = connect.connect(metadata, voters), DISKS[metadata]
     data, faults = Data(args.data), dict[str, Fault]()
 
     def ask() -> Seen:
@@ -49,23 +51,24 @@ def run(args: argparse.Namespace) -> int:
             unknown = f"{quorum.title} does not say which copies are in sync ({seen})"
             say(f"gate: {unknown}: no start yet", 4)
             return 1
-        if why := whose.stranger(args.data, seen.cluster):
-            held.tell(
-                args.data.parent, "gate-kafka", f"broker {args.broker_id} must not start: {why}"
-            )
-            return 1
-        faults = _faults(data, args.broker_id, seen, everything)
-        # The deadline begins here: reading the data may have taken long.
-        why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
+        if not (why := disk.refusal(args.data, args.broker_id, seen)):
+            faults = _faults(data, args.broker_id, seen, everything)
+            # The deadline begins here: reading the data may have taken long.
+            why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
+        if not why:
+            disk.prepare(args.data, args.broker_id, ask, faults.keys())
+        why = why or _mended(data, args, faults.values())
         address = "" if why else os.environ.get(ADDRESS, "")
         if address and (done := quorum.make_room(args.broker_id, address, not faults)):
             say(f"gate: {done}")
+    except Unknown as error:
+        say(f"gate: {quorum.title} stopped answering ({error}): the next start tries again", 4)
+        return 1
     except OSError as error:  # a folder that cannot be read
         why = f"{error.filename or args.data}: {error.strerror}"
     finally:
         quorum.close()
     home, me = args.data.parent, f"broker {args.broker_id}"
-    why = why or _mended(data, args, faults.values())
     if why:
         held.tell(home, "gate-kafka", f"{me} must not start: {why}")
         return 1
@@ -87,6 +90,12 @@ def _faults(data: Data, me: int, seen: Seen, everything: bool) -> dict[str, Faul
         name: data.fault(name, seen.compacted[name], seen.flushed[name], everything)
         for name in sorted(names)
     }
+    for name in sorted(names & seen.topic_ids.keys()):
+        named, fault = data.topic_id(name), found[name]
+        strays = named != seen.topic_ids[name] and me in seen.states[name].isr
+        if strays and (fault.intact if fault else data.tail(name)[1]):
+            why = f"its {small_files.METADATA} does not name the topic's id"
+            found[name] = Fault(name, why, intact=not named)
     return {name: fault for name, fault in found.items() if fault is not None}
 
 
@@ -137,14 +146,14 @@ def _steps(
 ) -> dict[str, Step | set[int]]:
     states = {name: seen.states[name] for name in names}
     foreign = any(me not in state.isr and len(state.isr) > 1 for state in states.values())
-    answers = _answering(seen.brokers) if foreign else frozenset()
+    answers = _answering(seen.brokers) if foreign and not seen.controlled else frozenset()
     found = {}
     for name, state in states.items():
         whole = {n for n, damaged in seen.told.items() if name not in damaged}
         damaged = name in faults and not state.rescued
         if damaged and faults[name].intact and not set(state.isr) - {me}:
             damaged = False  # no better replica exists
-        others = Others(seen.brokers.keys(), answers, whole)
+        others = Others(seen.brokers.keys(), answers, whole, seen.controlled)
         found[name] = step(me, state.isr, damaged, others, late)
     return found
 
@@ -226,7 +235,7 @@ def _some(what: list[str]) -> str:
 
 def _asked(ask: Callable[[], Seen], deadline: float) -> Seen | str:
     """Return the first answer of `ask`, or the last error if the deadline passes."""
-    for _ in turns(deadline - time.monotonic(), 0.05):
+    for _ in turns(deadline - time.monotonic(), 0.2):
         try:
             return ask()
         except Unknown as error:

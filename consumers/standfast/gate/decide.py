@@ -26,12 +26,13 @@ class Step(Enum):
 class Others:
     """The other brokers, by id. `registered`: in ZooKeeper; a dead broker is, until its session
     ends. `answers`: when asked directly. `whole`: the broker's gate waits, and says that its copy
-    of this partition is whole.
+    of this partition is whole. `controlled`: as in standfast.quorum.interface.Seen.
     """
 
     registered: Brokers = ()
     answers: Brokers = ()
     whole: Brokers = ()
+    controlled: bool = False
 
 
 def step(me: int, in_sync: Brokers, damaged: bool, others: Others, late: bool) -> Step | set[int]:
@@ -48,7 +49,9 @@ def step(me: int, in_sync: Brokers, damaged: bool, others: Others, late: bool) -
             return Step.START
         if not rest:
             return Step.HELD
-        return Step.AWAIT_LEADER if led else rest
+        return Step.AWAIT_LEADER if led and not others.controlled else rest
+    if others.controlled:
+        return Step.START
     whole = rest & set(others.whole)
     if len(rest) < 2 or whole == rest or rest & set(others.answers):
         return Step.START

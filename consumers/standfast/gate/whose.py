@@ -10,7 +10,19 @@ from typing import TYPE_CHECKING
 from standfast.on_disk import small_files
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
     from pathlib import Path
+
+    from standfast.quorum.interface import Seen
+
+
+def refusal(data: Path, me: int, seen: Seen) -> str:
+    """Return why broker `me` must not start on this directory, or "". Raises OSError."""
+    return stranger(data, seen.cluster)
+
+
+def prepare(data: Path, me: int, ask: Callable[[], Seen], damaged: Collection[str]) -> None:
+    """With ZooKeeper the directory needs nothing but its replicas."""
 
 
 def stranger(data: Path, known: str) -> str:

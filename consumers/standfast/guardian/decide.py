@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from itertools import chain
 
-from standfast.quorum.interface import Action, Change, Do, Record, Settings, Sight, Topic
+from standfast.quorum.interface import ALONE, Action, Change, Do, Record, Settings, Sight, Topic
 from standfast.supervision import some
 
 # How long the quorum must have shown that brokers are missing, in seconds. A survivor's own session
@@ -26,7 +26,6 @@ BELIEF = 1.2
 # survivor.
 STARTING = 60.0
 
-ALONE = {"min.insync.replicas": "1", "flush.messages": "1"}
 MIN_ISR = "min.insync.replicas"
 
 

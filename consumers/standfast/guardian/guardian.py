@@ -5,6 +5,8 @@ Every half second the guardian asks the quorum which brokers are registered. Whi
 than one is missing, it asks the missing ones directly. It also asks each registered broker
 until that has answered once since this host's broker started. standfast.guardian.decide decides.
 One guardian runs on each host.
+
+On KRaft it also elects its own broker for a leaderless partition, if that loses no record.
 """
 
 from __future__ import annotations
@@ -20,11 +22,12 @@ from typing import TYPE_CHECKING
 
 from standfast import textfile
 from standfast.ensemble import ensemble
+from standfast.errors import UserError
 from standfast.guardian.decide import BELIEF, dead, decide
 from standfast.guardian.log import Log
 from standfast.metrics.text import publish, sample
-from standfast.quorum.connect import connect
-from standfast.quorum.interface import PATIENCE, Action, Quorum, Record, Sight, Unknown
+from standfast.quorum.connect import checked, connect
+from standfast.quorum.interface import PATIENCE, Action, Local, Quorum, Record, Sight, Unknown
 from standfast.servers import questions
 from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, notify, say
 
@@ -33,7 +36,6 @@ if TYPE_CHECKING:
 
 EVERY = 0.5  # seconds between two looks
 ANSWER = 0.6  # seconds for another broker's answer: one that lives needs 0.01
-SESSION = 3.0  # seconds; a server that died silently is left after two thirds of it
 TOO_LATE = 2.0  # seconds after which what a look showed is no ground for an action
 QUIET = 15.0  # seconds without a quorum that are not worth a line: it boots, or elects
 
@@ -42,11 +44,11 @@ QUIET = 15.0  # seconds without a quorum that are not worth a line: it boots, or
 class Config:
     """guardian.toml. `brokers`: every broker's "host:port", by id. `flush`: whether every broker
     flushes each record anyway. `started`: a file that each start of this host's broker rewrites.
-    `shown`: a file that exists while a last stand lasts.
+    `shown`: a file that exists while a last stand lasts. The voters are in `zookeeper` or in
+    `controllers`; this host's comes first, as it lives as long as this host's broker does.
     """
 
     broker_id: int
-    zookeeper: tuple[str, ...]
     brokers: Mapping[int, str]
     min_insync_replicas: int
     flush: bool
@@ -54,6 +56,8 @@ class Config:
     journal: Path
     started: Path
     shown: Path
+    zookeeper: tuple[str, ...] = ()
+    controllers: tuple[str, ...] = ()
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -64,13 +68,26 @@ def run(args: argparse.Namespace) -> int:
     """Guard until SIGTERM."""
     config = textfile.read(args.config, Config)
     stop = Stop().install()
-    # This host's voter comes first: it lives as long as this host's broker does.
-    quorum = connect("zookeeper", config.zookeeper, SESSION)
+    quorum = _connect(config, str(args.config))
     try:
         Guardian(config, quorum).watch(stop)
     finally:
         quorum.close()
     return 0
+
+
+def _connect(config: Config, place: str) -> Quorum:
+    """Return the quorum that the file at `place` names. Raises UserError."""
+    if bool(config.zookeeper) == bool(config.controllers):
+        raise UserError(place, "should name the voters either in zookeeper or in controllers")
+    if (me := config.broker_id) not in config.brokers:
+        raise UserError(f"{place}: brokers", f"lacks this host's broker, {me}")
+    home, min_isr = config.journal.parent, config.min_insync_replicas
+    local = Local(me, config.brokers[me], config.data, home, min_isr, config.flush)
+    metadata = "kraft" if config.controllers else "zookeeper"
+    return connect(
+        metadata, checked(metadata, config.controllers or config.zookeeper, place), local
+    )
 
 
 class Guardian:
@@ -135,6 +152,8 @@ class Guardian:
         if all(seconds >= BELIEF for seconds in seen.silent.values()):
             self._sync(action)
             self._log.take(seen, action)
+        if elected := self.quorum.elect():
+            self._log.elected(elected)
         return action
 
     def _look(self) -> tuple[float, Sight]:

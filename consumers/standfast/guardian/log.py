@@ -55,6 +55,11 @@ class Log:
         if action.do in ("lower", "restore") or before != self._told:
             self._note(action)
 
+    def elected(self, action: Action) -> None:
+        """Tell of an election. It needs nobody's help, so it is no alarm."""
+        say(f"guardian: elected for {some(action.topics)}: {action.why}", 4)
+        self._note(action)
+
     def _note(self, action: Action) -> None:
         """Append a line to the journal and flush it. This comes last, so that neither the change
         nor the alarm waits for a disk.

@@ -6,6 +6,7 @@ import json
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple, Self
 
+from standfast.kraft import notes
 from standfast.kraft.partition import NO_LEADER, Partition, with_eligible
 from standfast.kraft.records import committed, id_text
 
@@ -174,7 +175,12 @@ class Image:
             if of.get("leader", _SAME_LEADER) != _SAME_LEADER:
                 changed |= {"leader": of["leader"], "leader_epoch": before.leader_epoch + 1}
             now = before._replace(**changed, partition_epoch=before.partition_epoch + 1)
-        partitions[of["partition"]] = with_eligible(before, now, self.min_isr(name), offset)
+        min_isr = self.min_isr(name)
+        # A broker applies an ISR before a setting that precedes it in the log, and learns of its
+        # own ISR changes from the controller's answer. So a restored min ISR counts once confirmed.
+        if len(now.isr) < min_isr and notes.restoring(now.leader, self.broker_configs.get("", {})):
+            min_isr = 1
+        partitions[of["partition"]] = with_eligible(before, now, min_isr, offset)
 
     def _config(self, of: Values, offset: int) -> None:
         resource = of["resource"]

@@ -26,11 +26,11 @@ def with_eligible(before: Partition | None, now: Partition, min_isr: int, offset
     `offset` changed the partition or its `min_isr`.
 
     The high watermark stands still below min ISR, so a replica that leaves such an ISR misses
-    nothing. The set starts again from the ISR whenever records can be acknowledged, and after an
-    unclean election.
+    nothing. The set starts again from the ISR whenever records can be acknowledged, and when a
+    replica outside it leads: that was a rescue, and what the others hold will be cut off.
     """
     led = now.leader != NO_LEADER
     acknowledges = led and len(now.isr) >= min(min_isr, len(now.replicas))
-    if before is None or acknowledges or (led and now.leader not in before.isr):
+    if before is None or acknowledges or (led and now.leader not in before.eligible):
         return now._replace(eligible=tuple(sorted(now.isr)), eligible_since=offset)
     return now._replace(eligible=tuple(sorted({*before.eligible, *now.isr} & {*now.replicas})))

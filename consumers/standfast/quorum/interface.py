@@ -5,15 +5,19 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
-from standfast.servers.registered import State
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from standfast.servers.registered import State
 
 PATIENCE = 2.0  # seconds for one answer to a guardian
+ALONE = {"min.insync.replicas": "1", "flush.messages": "1"}  # a topic in a last stand
 
 Settings = Mapping[str, str]
 Change = Mapping[str, str | None]  # of a topic's own settings; None: not set
-Do = Literal["nothing", "lower", "hold", "restore"]
+Do = Literal["nothing", "lower", "hold", "restore", "elect"]
 
 
 class Unknown(OSError):
@@ -97,6 +101,10 @@ class Seen:
     """What the gate reads. By partition: its state, whether its topic is compacted, and whether
     each record is flushed. By broker id: the registered address, and the damaged partitions that
     its gate `told` of. `cluster` is Kafka's cluster id, "" if no broker ever started.
+
+    `controlled`: Kafka's controller runs without brokers. It then takes a broker out of the ISRs on
+    request, and shrinks them whether this one starts or not. `offset`: that of its metadata log.
+    `topic_ids`: by partition, where Kafka discards a replica that does not name its topic's id.
     """
 
     states: dict[str, State] = field(default_factory=dict)
@@ -105,6 +113,23 @@ class Seen:
     brokers: dict[int, str] = field(default_factory=dict)
     told: dict[int, frozenset[str]] = field(default_factory=dict)
     cluster: str = ""
+    controlled: bool = False
+    offset: int = 0
+    topic_ids: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Local:
+    """A guardian's own broker: its "host:port", its data directory, and its defaults for a topic.
+    `home` is the guardian's state directory.
+    """
+
+    broker_id: int
+    address: str
+    data: Path
+    home: Path
+    min_isr: int
+    flush: bool
 
 
 class Quorum(Protocol):
@@ -125,6 +150,11 @@ class Quorum(Protocol):
 
     def apply(self, action: Action) -> None:
         """Make an action's changes. No topic is ever lowered without its entry in the record."""
+
+    def elect(self) -> Action | None:
+        """After a look, take the next step of electing the guardian's own broker where Kafka waits
+        for a dead one in vain. Returns the elections that have succeeded, by partition in `topics`.
+        """
 
     def partitions(self, flush: bool) -> Seen:
         """Return every partition's state as of now. `flush` is the default for a topic."""

@@ -57,6 +57,10 @@ class ZooKeeperQuorum:
     def apply(self, action: Action) -> None:
         self._registry.apply(action)
 
+    def elect(self) -> Action | None:
+        """No ISR shrinks before a broker runs, so the start gates have seen to it."""
+        return None
+
     def partitions(self, flush: bool) -> Seen:
         with self._asking() as client:
             self._seen = _look(client, flush)

@@ -38,7 +38,7 @@ MATCHES = (
 )  # fmt: skip
 HOLDER = re.compile(r"(begins|ends): (.+?) by (\S+), process \d+, [\d: -]+(.*)")  # tasks/lock.py
 NOTICE = re.compile(r"(fault|back): (.+)")  # the probe's
-DID = {"lower": "min ISR lowered", "restore": "min ISR put back"}
+DID = {"lower": "min ISR lowered", "restore": "min ISR put back", "elect": "leader elected"}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

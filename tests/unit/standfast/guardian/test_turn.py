@@ -60,11 +60,11 @@ class Place:
         names = ("journal", "started", "shown")
         paths = (self.folder, *(self.folder / name for name in names))
         addresses = {number: f"{number}:1" for number in range(1, self.brokers + 1)}
-        it = Guardian(Config(ME, (), addresses, 2, self.flush, *paths), None)
+        it = Guardian(Config(ME, addresses, 2, self.flush, *paths), None)
         it._met = frozenset({1, 2} if met else ())
         it._ask = lambda brokers: self.answering & brokers  # type: ignore[method-assign]
         it.quorum = SimpleNamespace(
-            title="it", look=self._look, whole=self._whole, apply=self._apply
+            title="it", elect=lambda: None, look=self._look, whole=self._whole, apply=self._apply
         )  # type: ignore[assignment]
         return it
 
@@ -427,7 +427,7 @@ def test_another_that_answers_is_not_dead(tmp_path: Path) -> None:
     with broker() as lives, voters_base.silent() as hangs, voters_base.refusing() as gone:
         # Its own answers as well, and proves nothing.
         for others, answers in (({1: lives, 2: hangs}, {1}), ({1: gone, 2: hangs}, set())):
-            config = Config(ME, (), {**others, ME: lives}, 2, True, *[tmp_path / "none"] * 4)
+            config = Config(ME, {**others, ME: lives}, 2, True, *[tmp_path / "none"] * 4)
             it = Guardian(config, None)  # type: ignore[arg-type]
             assert it._ask(it._others) == answers
 

@@ -40,12 +40,11 @@ class Host:
     def restart(self) -> None:
         """The guardian's process begins anew."""
         nowhere = Path("/nowhere")
-        config = Config(
-            self.number, (), dict.fromkeys(self.world.hosts, ""), 2, True, *[nowhere] * 4
-        )
+        config = Config(self.number, dict.fromkeys(self.world.hosts, ""), 2, True, *[nowhere] * 4)
         it: Any = Guardian(config, Registry(Client(self.world.tree)))  # type: ignore[arg-type]
         it._ask = lambda brokers: brokers.intersection(self.world.on)
         it._show = it._log.take = lambda *_: None
+        it.quorum.elect = lambda: None
         apply = it.quorum.apply
         it.quorum.apply = lambda action: self.world.applies(self, action, apply)
         self.guardian: Guardian = it
