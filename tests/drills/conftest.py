@@ -53,11 +53,6 @@ def loaded(
             it.in_sync()
 
 
-def other_heap(cluster: Cluster) -> dict[str, str]:
-    """For `inventory_with`: a change for which every voter restarts."""
-    return {f"{cluster.quorum.service.removeprefix('kafka-')}__heap": "144M"}
-
-
 def nothing_is_lost(ground: Ground) -> Result:
     """The load ends; each acknowledged record is in every sink once, and every fault was healed."""
     stream = ground.stream

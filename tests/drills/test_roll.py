@@ -26,8 +26,7 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
-from tests.drills.conftest import other_heap
-from tests.lab.conftest import Figure, inventory_with, made_live, processes
+from tests.lab.conftest import Figure, inventory_with, made_live, of_voters, processes
 from tests.lab.test_deploy import links
 
 PAUSE, WHOLE = 2.0, 90.0  # targets, in seconds
@@ -179,7 +178,9 @@ def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
 def test_a_fast_stream_is_not_held_up_by_a_roll(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
 ) -> None:
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
+    changed = inventory_with(
+        cluster, tmp_path, kafka__settings=RESTARTS, **of_voters(cluster, heap="144M")
+    )
     with flowing(cluster, "roll-fast", 4 * MUCH) as stream:
         _rolled(cluster, changed, stream, "kafka", cluster.quorum.service)
         for fault in stream.faults:
@@ -194,7 +195,9 @@ def test_a_roll_goes_on_though_brokers_and_its_controller_die(
     """Kafka's controller is killed while another broker restarts; then the roll itself; a second
     one that begins meanwhile is refused.
     """
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
+    changed = inventory_with(
+        cluster, tmp_path, kafka__settings=RESTARTS, **of_voters(cluster, heap="144M")
+    )
     with flowing(cluster, "roll-faults", LITTLE) as stream:
         staged(changed)
         controller = stream.seen.controller()

@@ -10,9 +10,8 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.fab import fab, roll
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import other_heap
 from tests.drills.test_roll import LITTLE, RESTARTS, flowing, staged, went_well
-from tests.lab.conftest import inventory_with, made_live
+from tests.lab.conftest import inventory_with, made_live, of_voters
 
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
 
@@ -22,7 +21,9 @@ def test_a_change_goes_on_without_a_dead_machine_and_reaches_it_when_it_is_back(
 ) -> None:
     made_live(cluster)
     voter = cluster.quorum.service
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS, **other_heap(cluster))
+    changed = inventory_with(
+        cluster, tmp_path, kafka__settings=RESTARTS, **of_voters(cluster, heap="144M")
+    )
     away = list(cluster.hosts)[1]
     others = [name for name in cluster.voters if name != away]
     with flowing(cluster, "without", LITTLE) as stream:
