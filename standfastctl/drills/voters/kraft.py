@@ -6,6 +6,7 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from standfast.kraft import notes
 from standfast.kraft.controllers import Controllers, describe
 from standfastctl.cluster.files.layout import METADATA
 from standfastctl.cluster.model import CONTROLLER, Cluster
@@ -43,7 +44,7 @@ class KRaft(Voters):
         return Registered(
             sorted(number for number, broker in image.brokers.items() if not broker.fenced),
             self._controllers.state.leader,
-            any(key.startswith("standfast.last-stand") for key in image.notes),
+            bool(notes.under(notes.LOWERED, image.notes)),
             {
                 f"{name}/{n}": {
                     "leader": p.leader,
