@@ -96,10 +96,6 @@ class Seen:
         """Return the machine of Kafka's controller; "" if there is none."""
         return self.voters.controller(self._admin)
 
-    def last_stand(self) -> bool:
-        """Whether the guardians' record says that one broker takes writes alone."""
-        return snapshot.LAST_STAND in connect.registry(self._cluster)
-
     def coordinator(self, group: str) -> str:
         """The machine that coordinates a group; "" where its partition has no leader."""
         offsets = self.brokers().topics.topics.get(OFFSETS)

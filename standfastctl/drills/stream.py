@@ -138,7 +138,7 @@ class Stream(Load):
         """Wait until min ISR is what it was before a last stand."""
 
         def over() -> bool:
-            if self.seen.last_stand():
+            if self.seen.voters.last_stand():
                 raise NotYet("the guardians' record is still there")
             return True
 

@@ -61,6 +61,10 @@ class Voters(ABC):
         """Return the machine of Kafka's controller; "" if there is none."""
 
     @abstractmethod
+    def last_stand(self) -> bool:
+        """Whether the guardians' record says that one broker takes writes alone."""
+
+    @abstractmethod
     def registered(self) -> Registered:
         """Read the committed metadata, no older than this call. For one thread, until `close`."""
 

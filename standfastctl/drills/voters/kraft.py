@@ -39,6 +39,10 @@ class KRaft(Voters):
     def controller(self, admin: AdminClient) -> str:
         return self.leader()  # a broker's Metadata names any broker
 
+    def last_stand(self) -> bool:
+        with Controllers(list(self.cluster.controllers.values())) as own:
+            return bool(notes.under(notes.LOWERED, own.image(5 * PATIENCE).notes))
+
     def registered(self) -> Registered:
         image = self._controllers.image(PATIENCE)
         return Registered(

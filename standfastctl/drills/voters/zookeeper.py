@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.servers import questions, registered
+from standfastctl import connect
 from standfastctl.cluster.observed.snapshot import LAST_STAND
 from standfastctl.drills.voters.base import PATIENCE, TRIES, Registered, Vote, Voters
 
@@ -41,6 +42,9 @@ class ZooKeeper(Voters):
         except KafkaException as error:
             raise OSError(f"kafka: {error}") from None
         return next((n for n, host in self.cluster.hosts.items() if host.broker_id == number), "")
+
+    def last_stand(self) -> bool:
+        return LAST_STAND in connect.registry(self.cluster)
 
     def registered(self) -> Registered:
         if self._client is None:
