@@ -139,8 +139,8 @@ def names(kind: str, metadata: Metadata = "zookeeper") -> dict[str, dict[str, An
 
 
 @cache
-def catalogue(kind: str, metadata: Metadata = "zookeeper") -> Catalogue:
-    """The catalogue of `kind`, one of KINDS, in a cluster of that mode."""
+def catalogue(kind: str, metadata: Metadata | None = "zookeeper") -> Catalogue:
+    """The catalogue of `kind`, one of KINDS, in a cluster of that mode; None gives both modes'."""
     raw = _data(kind)
     entries = [_entry(item, part["title"]) for part in raw["sections"] for item in part["settings"]]
     checked = [_entry(item, None) for item in raw["also_checked"]]
@@ -156,9 +156,11 @@ def catalogue(kind: str, metadata: Metadata = "zookeeper") -> Catalogue:
         entries, checked = [_aliased(e) for e in entries], [_aliased(e) for e in checked]
     plugins = raw["plugins"]
     version = raw["version"]
+    if isinstance(version, dict):
+        version = version[metadata] if metadata else " or ".join(version.values())
     return Catalogue(
-        kind, raw["file"], version if isinstance(version, str) else version[metadata],
-        tuple(entry for entry in (*entries, *checked) if entry.only in (None, metadata)),
+        kind, raw["file"], version,
+        tuple(e for e in (*entries, *checked) if not metadata or e.only in (None, metadata)),
         tuple(plugins["names"]), tuple(plugins["prefixes"]),
     )  # fmt: skip
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from standfastctl.cluster.model import Stage
+from standfastctl.cluster.model import Metadata, Stage
 from standfastctl.cluster.settings.catalogue import (
     KINDS,
-    Catalogue,
     Entry,
     Rule,
     catalogue,
@@ -19,7 +18,7 @@ from standfastctl.paths import HOME
 
 TARGET = HOME / "docs" / "settings.md"
 TITLES = {
-    "broker": "Kafka: server.properties",
+    "broker": "Brokers: server.properties",
     "controller": "KRaft's controllers: controller.properties",
     "zookeeper": "ZooKeeper: zookeeper.properties",
     "topic": "Topics",
@@ -70,6 +69,7 @@ WORDS = {
     "peer_port": "PORT",
     "election_port": "PORT",
 }
+ONLY: dict[Metadata | None, str] = {"zookeeper": " (ZooKeeper)", "kraft": " (KRaft)"}
 RULES = {"at_least": "at least ", "at_most": "at most ", "with": "with "}
 
 HEAD = """\
@@ -80,9 +80,10 @@ HEAD = """\
 
 Every Kafka, ZooKeeper and client setting that Standfast sets, with its reason, in the order of the
 rendered files. All others keep their upstream defaults. Override or add settings in the
-[inventory](inventory.md), under `kafka.settings`, `zookeeper.settings`, `topics.NAME.settings`,
-`feed.settings` or `consumers.NAME.settings`. Unknown names and values of the wrong type are
-refused. An integer must fit its Java type: 32 bits, unless the setting is a `long` or a `short`.
+[inventory](inventory.md), under `kafka.settings`, `zookeeper.settings`, `controller.settings`,
+`topics.NAME.settings`, `feed.settings` or `consumers.NAME.settings`. Unknown names and values of
+the wrong type are refused. An integer must fit its Java type: 32 bits, unless the setting is a
+`long` or a `short`. A setting marked (ZooKeeper) or (KRaft) applies in that mode alone.
 
 ## Unsafe values: accept_risk
 
@@ -106,7 +107,7 @@ With `security`, no deploy introduces a setting that changes authentication or t
 without a listener prefix (`listener.name.ssl.`). You may restate the default of one of these, or
 Standfast's value under a prefix.
 
-- Brokers: `ssl.principal.mapping.rules`, `principal.builder.class`,
+- Brokers and controllers: `ssl.principal.mapping.rules`, `principal.builder.class`,
   `ssl.endpoint.identification.algorithm` (also with `zookeeper.`), `ssl.engine.factory.class`,
   `ssl.trustmanager.algorithm`, `ssl.truststore.certificates`, `ssl.keystore.key`,
   `ssl.keystore.certificate.chain`, `sasl.jaas.config`, `sasl.login.class`,
@@ -124,7 +125,7 @@ You may set ciphers, protocol versions, crypto providers and revocation checks.
 
 def text() -> str:
     """The whole page."""
-    return "\n".join([HEAD, *(line for kind in KINDS for line in _part(catalogue(kind)))])
+    return "\n".join([HEAD, *(line for kind in KINDS for line in _part(kind))])
 
 
 def _only(entry: Entry) -> str:
@@ -135,10 +136,12 @@ def _only(entry: Entry) -> str:
     return " (only with `security`)" if secured else ""
 
 
-def _part(about: Catalogue) -> Iterator[str]:
-    kind = about.kind
+def _part(kind: str) -> Iterator[str]:
+    about = catalogue(kind, None)
     yield f"## {TITLES[kind]}\n"
     yield f"{about.version}; in the inventory: `{WHERE[kind]}`.\n"
+    if kind == "controller":
+        yield _shared()
     live = kind == "broker"
     for section in dict.fromkeys(entry.section for entry in about.written):
         only = {_only(entry) for entry in about.written if entry.section == section}
@@ -158,19 +161,42 @@ def _part(about: Catalogue) -> Iterator[str]:
         yield ""
 
 
+def _shared() -> str:
+    entries = catalogue("broker", "kraft").entries
+    shared = ", ".join(f"`{e.name}`" for e in entries if e.shared and not e.owned)
+    return (
+        "The controllers' file also gets the brokers' quorum and authorizer settings, every "
+        "default for topics (such as `min.insync.replicas` and `log.retention.ms`), and "
+        f"{shared}. Set these under `kafka.settings`. Changing one restarts the controllers at the "
+        "next roll.\n"
+    )
+
+
+def _name(entry: Entry, aliases: bool = False) -> str:
+    every = (fill(entry.name, WORDS), *(entry.aliases if aliases else ()))
+    return ", ".join(f"`{name}`" for name in every) + ONLY.get(entry.only, "")
+
+
+def _default(kind: str, entry: Entry) -> str:
+    """Upstream's default, for each mode if they differ."""
+    modes = [entry.only] if entry.only else list(filter(None, ONLY))
+    found = {mode: names(kind, mode).get(entry.name, {}).get("default") for mode in modes}
+    same = len(set(found.values())) == 1
+    cells = (f"`{value}`{'' if same else ONLY[mode]}" for mode, value in found.items() if value)
+    return ", ".join(dict.fromkeys(cells))
+
+
 def _row(kind: str, entry: Entry) -> str:
-    name, value = fill(entry.name, WORDS), entry.value or ""
+    value = entry.value or ""
     shown = _words(value) if "{" in value else f"`{value}`"
-    default = names(kind).get(entry.name, {}).get("default")
-    cells = [f"`{name}`", shown, f"`{default}`" if default not in (None, "") else ""]
+    cells = [_name(entry), shown, _default(kind, entry)]
     if kind == "broker":
-        cells.append(MODES[update_mode(entry.name)])
+        cells.append(MODES[update_mode(entry.name, entry.only or "zookeeper")])
     return _table([*cells, _words(entry.reason)])
 
 
 def _refusal(entry: Entry) -> str:
-    others = "".join(f", `{alias}`" for alias in entry.aliases)
-    setting = f"`{fill(entry.name, WORDS)}`{others}"
+    setting = _name(entry, aliases=True)
     if entry.owned:
         return _table([setting, f"unset: decided by {entry.owned}", "refused"])
     (rule, accepted), *_ = _rules(entry)
