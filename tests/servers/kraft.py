@@ -17,6 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
+from standfast.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers as archives
 from standfastctl.cluster.files.layout import DATA, METADATA
 from standfastctl.cluster.inventory.load import load
@@ -26,7 +27,6 @@ from standfastctl.connect import ROOT
 from tests.servers.ensemble import QUICK, Processes, local, until
 
 STARTED = "--- started"  # before the output of each run
-FEATURES = ("--feature=eligible.leader.replicas.version=0",)
 PATIENT = {  # for a machine with much else to do
     "broker.session.timeout.ms": "9000",
     "broker.heartbeat.interval.ms": "1000",
@@ -163,7 +163,9 @@ class Servers(Processes):
             self._identify(data, CONTROLLER_IDS + cluster.voters[name].voter_id)
             return
         command = [str(self.kafka / "bin/kafka-run-class.sh"), "kafka.tools.StorageTool", "format"]
-        command += [f"--config={properties}", f"--cluster-id={self.cluster_id}", *FEATURES]
+        command += [f"--config={properties}", f"--cluster-id={self.cluster_id}"]
+        command += [f"--release-version={METADATA_VERSION}"]
+        command += [f"--feature={feature}={level}" for feature, level in FEATURES.items()]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120)
         assert done.returncode == 0, done.stdout + done.stderr
         shutil.copytree(data, first)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from standfastctl.archives import jars, launchers, stamp
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security import identities
 from standfastctl.connect import authority
@@ -38,6 +40,14 @@ def refusal(futures) -> int:
     with pytest.raises(KafkaException) as raised:
         next(iter(futures.values())).result(PATIENCE)
     return raised.value.args[0].code()
+
+
+def test_every_launcher_has_its_class():
+    held = set()
+    for jar in jars.fetch("kafka4", jars.read_lock(), stamp.CACHE).glob("kafka*.jar"):
+        with ZipFile(jar) as opened:
+            held |= set(opened.namelist())
+    assert {f"{main.replace('.', '/')}.class" for main in launchers.KAFKA4.values()} <= held
 
 
 def test_the_controller_creates_and_keeps_topics_as_the_brokers_settings_say(secured, tmp_path):

@@ -98,11 +98,12 @@ def _setting(
     facts: Mapping[str, object] | None,
 ) -> None:
     place, value = f"{path}.{name}", overrides[name]
-    entry, unit = catalogue(kind, d.metadata).find(name) or (Entry(name), 1)
+    shared = kind == "controller" and is_shared(name)
+    entry, unit = catalogue("broker" if shared else kind, d.metadata).find(name) or (Entry(name), 1)
     if entry.owned is not None:
         d.problem(place, f"is decided by {entry.owned}; it cannot be set here")
         return
-    if kind == "controller" and is_shared(name):
+    if shared:
         d.problem(place, "must be the same on brokers and controllers; move it to kafka.settings")
         return
     wrong = wrong_name(kind, name, d.metadata)

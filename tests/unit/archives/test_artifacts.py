@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,8 +15,10 @@ from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
 from standfastctl.archives.servers import link_superseded
 from standfastctl.cluster.files.render import Artifacts
+from standfastctl.cluster.model import Controller
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.tasks.status import status
+from tests.unit import kraft_lab_base
 from tests.unit.verify_base import lab
 
 
@@ -42,6 +45,31 @@ def test_a_servers_folder_says_which_version_it_is(tmp_path: Path) -> None:
 def test_a_protocol_that_the_archives_kafka_does_not_know_is_refused(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=r"is 3\.9, and Kafka 3\.8\.1 does not know that"):
         of(tmp_path, "3.8.1", "3.9")
+
+
+def test_kafka_4_is_refused_with_zookeeper(tmp_path: Path) -> None:
+    with pytest.raises(BuildError, match=r"runs Kafka 3 on ZooKeeper: name build/dist/kafka-3\.9"):
+        of(tmp_path, "4.1.0", "")
+
+
+@pytest.mark.parametrize(
+    ("version", "metadata", "says"),
+    [
+        ("3.9.2", "", "runs Kafka 4 on KRaft: name build/dist/kafka-4"),
+        ("4.2.2", "", "metadata version 4.3 needs Kafka 4.3 or newer"),
+        ("4.3.2", "4.4", "metadata version 4.4 needs Kafka 4.4 or newer"),
+        ("4.3.2", "4.3", ""),
+    ],
+)
+def test_kraft_needs_a_kafka_4_that_knows_the_metadata_version(
+    tmp_path: Path, version: str, metadata: str, says: str
+) -> None:
+    write(tmp_path / "kafka.tar", [Member(f"libs/kafka_2.13-{version}.jar", 0o644, b"")])
+    kafka = replace(kraft_lab_base.lab().kafka, archive=tmp_path / "kafka.tar")
+    controller = Controller(metadata_version=metadata)
+    with pytest.raises(BuildError, match=says) if says else nullcontext():
+        found = artifacts(replace(kraft_lab_base.lab(), kafka=kafka, controller=controller))
+        assert found.kafka.version == version
 
 
 @pytest.mark.parametrize("kind", ["sha256", "sha512"])

@@ -40,6 +40,12 @@ def test_the_committed_lock_pins_both_servers_at_the_versions_of_the_poms() -> N
     assert jars.version_of(jars.HERE / "zookeeper.pom.xml", "zookeeper") == "3.9.7"
 
 
+def test_kafka_4_comes_with_one_log4j_and_without_connect() -> None:
+    pinned = [jar.coordinates for jar in jars.read_lock()["kafka4"].values()]
+    assert len({jar.rpartition(":")[2] for jar in pinned if "log4j" in jar}) == 1
+    assert not [jar for jar in pinned if "connect" in jar or "jetty" in jar or "zookeeper" in jar]
+
+
 def test_no_archive_holds_the_netty_or_the_client_that_the_upstream_poms_ask_for() -> None:
     lock = jars.read_lock()
     assert {"zookeeper-3.8.6.jar", "zookeeper-jute-3.8.6.jar"} <= lock["kafka"].keys()
@@ -157,7 +163,7 @@ def test_a_launcher_without_java_says_so(unpacked: Path) -> None:
     )
 
 
-@pytest.mark.parametrize("service", ["kafka", "zookeeper"])
+@pytest.mark.parametrize("service", ["kafka", "kafka4", "zookeeper"])
 def test_every_launcher_is_plain_sh(service: str) -> None:
     for member in launchers.members(service):
         if member.name.startswith("bin/"):
