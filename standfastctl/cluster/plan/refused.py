@@ -195,6 +195,8 @@ def _of_protocol(
     """
     asked = (in_use.kafka(s.files) for of in sets.values() for s in of if s.service == "kafka")
     new = next((kafka.protocol for kafka in asked if kafka), "")
+    if not new:  # KRaft has metadata_version.py
+        return []
     running = {n: in_use.kafka(in_use.files(machine, "kafka")) for n, machine in seen.items()}
     older = {n: kafka for n, kafka in running.items() if kafka and is_older(kafka.protocol, new)}
     if not older:

@@ -13,6 +13,7 @@ from standfastctl.cluster.words import listed
 def stands(machines: Iterable[MachineSeen]) -> str:
     """Return a sentence on brokers whose protocol is older than their Kafka; "" if none is."""
     found = [kafka for m in machines if (kafka := in_use.kafka(in_use.files(m, "kafka")))]
+    found = [kafka for kafka in found if kafka.protocol]  # KRaft has metadata_version.py
     older = sorted({k.protocol for k in found if is_older(k.protocol, newest(k.version))})
     if not older:
         return ""

@@ -1,0 +1,43 @@
+"""The last act of a roll on KRaft: raise the metadata version to the inventory's."""
+
+from __future__ import annotations
+
+from standfast.kraft.controllers import Controllers
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.plan.metadata_version import FEATURE, FINAL, behind, finalized, pending
+from standfastctl.cluster.settings.protocol import LEVELS
+from standfastctl.errors import RefusedError, RemoteError
+from standfastctl.tasks import may
+from standfastctl.tasks.roll.journal import Journal
+
+SECONDS = 30.0
+
+
+def finalize(cluster: Cluster, seen: Snapshot, yes: bool, journal: Journal) -> int:
+    """Raise the version if it is due, after a roll that left nothing to do. Returns 0, or 1 if the
+    operator declines. Raises RefusedError, RemoteError.
+    """
+    wanted, features = cluster.controller.metadata_version, seen.registry.features
+    again = "standfastctl status; when that is fixed, standfastctl roll"
+    if wanted and not finalized(features):
+        why = seen.registry.complaint or "the controllers did not say"
+        raise RemoteError(f"the metadata version is not known: {why}\nnext: {again}")
+    if not pending(cluster, features):
+        return 0
+    if late := behind(cluster, seen.machines, wanted):
+        why = "; ".join(f"{name}: {what}" for name, what in late.items())
+        raise RefusedError(f"the metadata version stays below {wanted}: {why}", again)
+    if not may(cluster, yes, "roll", f"{FINAL}. Raise it to {wanted}?"):
+        return 1
+    try:
+        with Controllers(list(cluster.controllers.values())) as controllers:
+            # This feature alone: a release's other defaults would turn on what must stay off.
+            controllers.raise_feature(FEATURE, LEVELS[wanted], SECONDS)
+    except OSError as error:
+        what = f"the metadata version may not have risen: {error}"
+        raise RemoteError(f"{what}\nnext: {again}") from None
+    done = f"the metadata version is {wanted}: no older Kafka can come back"
+    journal.write("end", done)
+    print(done)
+    return 0
