@@ -151,5 +151,5 @@ standfastctl/tasks/recovery/rejoin.py:
       text: _put_back(cluster, console, [n for n in moved if n != host], seen)
       becomes: pass
     - why: The old data of the one that comes are put aside first.
-      text: ensemble.step(cluster, host, "wipe", *(["--vote"] if len(plan.voters) == 1 else []))
+      text: ensemble.step(cluster, host, "wipe", *words, *(f"--cluster-id={one}" for one in ids[:1]))
       becomes: pass

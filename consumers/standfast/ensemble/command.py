@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
 from standfast.ensemble import ensemble
+from standfast.ensemble.controller import Controller
 from standfast.ensemble.ensemble import RECORD, Places, Record, Voter
 from standfast.ensemble.zookeeper import ZooKeeper
 from standfast.errors import Failure, UserError
@@ -34,7 +35,10 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Sequence
 
-VOTERS: dict[str, Callable[[Places], Voter]] = {"zookeeper": ZooKeeper}
+VOTERS: dict[str, Callable[[Places], Voter]] = {
+    "zookeeper": ZooKeeper,
+    "kafka-controller": Controller,
+}
 HEARD = 1.0  # seconds for a machine to answer or refuse at a port
 STOPPED = 90.0  # seconds for systemd to stop a voter
 

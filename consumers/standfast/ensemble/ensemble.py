@@ -61,6 +61,7 @@ class Places:
     dropin: Path = layout.UNITS / "zookeeper.service.d/ensemble.conf"
     home: Path = layout.ZOOKEEPER
     service: str = "zookeeper"
+    broker: Path = layout.DATA  # the data directory of this machine's broker
 
     @classmethod
     def of(cls, service: str) -> Places:

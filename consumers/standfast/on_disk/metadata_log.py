@@ -7,6 +7,7 @@ either way. A voter that has forgotten a committed record can then elect a leade
 from __future__ import annotations
 
 import json
+import os
 import re
 from contextlib import suppress
 from dataclasses import dataclass
@@ -143,9 +144,11 @@ def note_held(data: Path, offset: int) -> None:
     checkpoint, so a log that was cut short would pass for a torn one. Raises OSError.
     """
     partial = data / FOLDER / f"{HELD}.new"
-    # Not flushed: an older or an empty note claims less, never more.
-    partial.write_text(f"{offset} {offset}\n", encoding="ascii")
-    partial.chmod(0o644)
+    partial.unlink(missing_ok=True)
+    # Created exclusively, so through no link. Not flushed: an older or empty note claims less.
+    with partial.open("x", encoding="ascii") as file:
+        os.fchmod(file.fileno(), 0o644)
+        file.write(f"{offset} {offset}\n")
     partial.replace(data / FOLDER / HELD)
 
 
@@ -156,15 +159,6 @@ def new_epoch(after: int, now: float) -> int:
     any that the lost voters reached, and follows the clock, so that no other new history has it.
     """
     return max(after + JUMP, int(now) - CLOCK_ZERO)
-
-
-def outdated(folder: Path, epoch: int) -> bool:
-    """Whether a broker's copy is from before the history of the quorum that serves in `epoch`. It
-    may then hold a snapshot of changes that this quorum never had, which Kafka would not notice.
-    """
-    noted = small_files.entries(folder / small_files.EPOCHS) or []
-    known = [int(row[0]) for row in noted] + [of for _, of in _snapshots(folder).values()]
-    return folder.exists() and max(known, default=0) + JUMP <= epoch
 
 
 def _snapshots(folder: Path) -> dict[Path, tuple[int, int]]:

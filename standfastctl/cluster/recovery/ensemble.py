@@ -1,4 +1,4 @@
-"""Which voters form ZooKeeper's ensemble in a last stand, and who may come back into it. Pure.
+"""Which voters form the ensemble (the quorum) in a last stand, and who may come back into it. Pure.
 
 Where most voters are gone, nobody elects a leader. The voters that are left can be made an ensemble
 of their own, with a new epoch. The voters that were left out could form a second ensemble, and that
@@ -39,6 +39,8 @@ class Sight:
     changes: tuple[str, ...] = ()  # its changes since the narrowed ensemble began
     hears: frozenset[str] = frozenset()  # the other voters that answer it, by name
     answers: frozenset[int] = frozenset()  # its ports that answer this controller, or refuse it
+    cluster: str = ""  # the cluster id that its disk is formatted for, where disks are formatted
+    begins: tuple[int, int] | None = None  # epoch and zxid, where a last stand would begin later
 
 
 @dataclass(frozen=True)
@@ -88,6 +90,8 @@ def sight(answer: Mapping[str, Any], names: Mapping[str, str], answers: frozense
         changes=tuple(answer["changes"]),
         hears=frozenset(names[at] for at in answer["hears"] if at in names),
         answers=answers,
+        cluster=str(answer.get("cluster", "")),
+        begins=tuple(answer["begins"]) if "begins" in answer else None,
     )
 
 
@@ -103,7 +107,7 @@ def elsewhere(record: Narrowed, seen: Mapping[str, Sight]) -> Refused | None:
     serving = [n for n, s in seen.items() if s.mode and s.members != frozenset(record.voters)]
     if not serving:
         return None
-    why = f"ZooKeeper serves, with other voters than the last stand's: {listed(serving)} says so"
+    why = f"a quorum serves, with other voters than the last stand's: {listed(serving)} says so"
     return Refused(
         f"{why}. To narrow it now would make a second ensemble beside it", "standfastctl status"
     )
@@ -121,7 +125,7 @@ def last_stand(
     dead = [name for name in seen if name not in left]
     serving = [name for name in left if seen[name].mode]
     if serving:
-        why = f"ZooKeeper serves, with a quorum: {listed(serving)} says so"
+        why = f"{cluster.quorum.title} serves, with a quorum: {listed(serving)} says so"
         return Refused(
             f"{why}. No last stand is needed: the guardian does what is", "standfastctl status"
         )
@@ -139,7 +143,7 @@ def last_stand(
         )
     if host not in used:
         what = ill.get(host) or "it holds no data"
-        why = f"ZooKeeper's data on {host} cannot be used: {what}"
+        why = f"{cluster.quorum.title}'s data on {host} cannot be used: {what}"
         other = "switch another machine on: one whose data are whole must lead"
         return Refused(why, f"standfastctl last-stand {used[0]}" if used else other)
     if len(used) > len(cluster.voters) // 2:
@@ -153,8 +157,8 @@ def last_stand(
             who = listed(["this controller", *hearing] if seen[name].answers else hearing)
             why = f"{name} lives: it answers {who}, and cannot be looked at: {seen[name].complaint}"
             return Refused(why, f"ssh {name}; mend it, or switch it off")
-    newest = max(used, key=lambda name: (seen[name].epoch, seen[name].zxid))
-    return Narrow(tuple(used), tuple(dead), seen[newest].epoch, seen[newest].zxid)
+    newest = max(seen[name].begins or (seen[name].epoch, seen[name].zxid) for name in used)
+    return Narrow(tuple(used), tuple(dead), *newest)
 
 
 def rejoin(
@@ -175,8 +179,8 @@ def rejoin(
     inside = tuple(name for name in _names(cluster, record.voters) if name != host)
     if refused := _out_of_reach(host, inside, seen):
         return refused
-    number, of = cluster.voters[host].zookeeper_id, frozenset(record.voters)
-    everybody = tuple(voter.zookeeper_id for voter in cluster.voters.values())
+    number, of = cluster.voters[host].voter_id, frozenset(record.voters)
+    everybody = tuple(voter.voter_id for voter in cluster.voters.values())
     if all(s.members == frozenset(everybody) for s in seen.values()):
         # The record was left over: the ensemble is the inventory's.
         left = replace(record, voters=everybody)
@@ -191,8 +195,8 @@ def rejoin(
         and number in mine.record.voters
     )
     if not begun and not any(seen[name].mode for name in inside):
-        why = f"ZooKeeper does not serve on {listed(inside)}"
-        return Refused(why, f"journalctl -u zookeeper.service on {listed(inside)}")
+        why = f"{cluster.quorum.title} does not serve on {listed(inside)}"
+        return Refused(why, f"journalctl -u {cluster.quorum.unit} on {listed(inside)}")
     if number not in of and not settled:
         return _interrupted(cluster, inside, seen)
     if not begun and (refused := _diverged(cluster, host, inside, record, seen, discard)):
@@ -203,7 +207,7 @@ def rejoin(
 
 def _names(cluster: Cluster, numbers: Iterable[int]) -> list[str]:
     """The machines of those voters that the inventory knows, in the order of `numbers`."""
-    names = {voter.zookeeper_id: name for name, voter in cluster.voters.items()}
+    names = {voter.voter_id: name for name, voter in cluster.voters.items()}
     return [names[number] for number in numbers if number in names]
 
 
@@ -220,7 +224,7 @@ def _out_of_reach(host: str, inside: Sequence[str], seen: Mapping[str, Sight]) -
 def _interrupted(cluster: Cluster, inside: Sequence[str], seen: Mapping[str, Sight]) -> Refused:
     """Refuse, and name the machine whose rejoin must be finished first."""
     serving = [s.members for s in seen.values() if s.mode]
-    late = [n for n in inside if any(cluster.voters[n].zookeeper_id not in of for of in serving)]
+    late = [n for n in inside if any(cluster.voters[n].voter_id not in of for of in serving)]
     which = next((n for n in late if seen[n].record), inside[-1])
     return Refused(f"the return of {which} was interrupted", f"standfastctl rejoin {which}")
 
@@ -240,10 +244,10 @@ def _diverged(
     if shared or mine.logged < 0:
         return None
     # Its leader has a majority of its members. If that needs one from inside, it is the ensemble's.
-    outside = mine.members - {cluster.voters[name].zookeeper_id for name in inside}
+    outside = mine.members - {cluster.voters[name].voter_id for name in inside}
     if mine.mode == "follower" and 2 * len(outside) <= len(mine.members):
         return None
-    if mine.mode and cluster.voters[host].zookeeper_id in mine.members:
+    if mine.mode and cluster.voters[host].voter_id in mine.members:
         who = listed(_names(cluster, sorted(mine.members)))
         why = (
             f"{host} serves in an ensemble of its own ({who}): two clusters take writes. Stop "
@@ -273,5 +277,5 @@ def following(cluster: Cluster, members: Sequence[int]) -> str:
 
 def next_to_rejoin(cluster: Cluster, members: Sequence[int]) -> str:
     """Return the machine to rejoin next, hosts before witnesses; "" if all are in."""
-    left = [v for v in cluster.voters.values() if v.zookeeper_id not in members]
+    left = [v for v in cluster.voters.values() if v.voter_id not in members]
     return next((v.name for v in sorted(left, key=lambda v: not isinstance(v, Host))), "")

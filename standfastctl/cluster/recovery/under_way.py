@@ -1,7 +1,7 @@
 """Whether a last stand is going on: nothing is deployed, planned or rolled meanwhile.
 
 There are two kinds. One broker takes writes alone (the guardians' record says so), or an operator
-narrowed ZooKeeper's ensemble (its machines have a record). With `fab last-stand` both begin
+narrowed the ensemble (its machines have a record). With `fab last-stand` both begin
 together, and the narrowing ends last.
 """
 
@@ -14,7 +14,7 @@ from standfastctl.cluster.observed.seen import LastStand, MachineSeen, Narrowed,
 
 
 def last_stand(seen: Snapshot) -> LastStand | None:
-    """Return the current last stand, or None. If ZooKeeper is silent, use the guardians' notes."""
+    """Return the current last stand, or None. If the quorum is silent, use the guardians' notes."""
     if not seen.registry.complaint:
         return seen.registry.last_stand
     return next((m.last_stand for m in seen.machines.values() if m.last_stand), None)
@@ -35,7 +35,7 @@ def latest(records: Iterable[Narrowed | None]) -> Narrowed | None:
 
 def inside(cluster: Cluster, of: Narrowed) -> list[str]:
     """The machines of a narrowed ensemble, by name."""
-    return [name for name, v in cluster.voters.items() if v.zookeeper_id in of.voters]
+    return [name for name, v in cluster.voters.items() if v.voter_id in of.voters]
 
 
 def survivor(cluster: Cluster, stand: LastStand) -> str:

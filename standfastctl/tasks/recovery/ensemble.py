@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from typing import NoReturn
 
+from standfast.ensemble.ensemble import Places
 from standfast.servers import questions
+from standfast.servers.voters import BY_METADATA
 from standfast.supervision import turns
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Host, Voter
@@ -18,8 +20,9 @@ from standfastctl.cluster.observed.seen import Narrowed
 from standfastctl.cluster.recovery.ensemble import Refused, Sight, sight
 from standfastctl.cluster.roll.commands import tool
 from standfastctl.errors import RemoteError
+from standfastctl.tasks.recovery.modes import MODES
 
-LOOK = 20.0  # seconds for a machine to read its ZooKeeper data
+LOOK = 20.0  # seconds for a machine to read its voter's data
 STEP = 120.0  # seconds for one step on a machine: a voter is stopped, its data copied
 PORT = 1.0  # seconds for a machine to answer or refuse at a port
 SERVING = 60.0  # seconds for a voter to serve after its start
@@ -27,11 +30,11 @@ EVERY = 0.5
 
 
 class NoQuorum(RemoteError):
-    """No ZooKeeper serves; `next` is the line that says what to do."""
+    """No voter serves; `next` is the line that says what to do."""
 
-    def __init__(self, hosts: Sequence[str]) -> None:
+    def __init__(self, hosts: Sequence[str], title: str = "ZooKeeper") -> None:
         """`hosts` are the hosts whose voter answers, and waits for a quorum."""
-        super().__init__("no ZooKeeper serves: there is no quorum, or none is in reach")
+        super().__init__(f"no {title} serves: there is no quorum, or none is in reach")
         self.next = "standfastctl status"
         if hosts:
             then = f"where that cannot be done soon: standfastctl last-stand {hosts[0]}"
@@ -58,7 +61,7 @@ def _look(cluster: Cluster, voter: Voter, after: int | None, at: int | None) -> 
     if not answers:
         return Sight(complaint="it answers to nothing")
     others = {
-        f"{v.address}:{cluster.ports.zookeeper_election}": name
+        f"{v.address}:{cluster.quorum.ports[-1]}": name
         for name, v in cluster.voters.items()
         if name != voter.name
     }
@@ -74,14 +77,16 @@ def _look(cluster: Cluster, voter: Voter, after: int | None, at: int | None) -> 
 
 
 def _ports(cluster: Cluster, voter: Voter) -> list[int]:
-    ports = cluster.ports
-    mine = [ports.zookeeper, ports.zookeeper_peer, ports.zookeeper_election]
-    return [*mine, ports.kafka] if isinstance(voter, Host) else mine
+    mine = list(cluster.quorum.ports)
+    return [*mine, cluster.ports.kafka] if isinstance(voter, Host) else mine
 
 
 def step(cluster: Cluster, host: str, *words: str, seconds: float = STEP) -> str:
     """Run `standfast ensemble …` on a machine, and return its output. Raises OSError."""
-    line = shlex.join(["standfast", "ensemble", *words])
+    service = cluster.quorum.service
+    # A host with an older release knows no --service, and only ZooKeeper.
+    options = [] if service == Places.service else ["--service", service]
+    line = shlex.join(["standfast", "ensemble", *options, *words])
     return connect.run(cluster, host, tool(line), seconds)
 
 
@@ -92,32 +97,29 @@ def narrow(cluster: Cluster, host: str, record: Narrowed) -> None:
 
 def serves(cluster: Cluster, host: str, voters: Iterable[int]) -> None:
     """Wait until a machine's voter serves with exactly these voters. Raises OSError."""
-    voter, wanted = cluster.voters[host], frozenset(voters)
-    address = f"{voter.address}:{cluster.ports.zookeeper}"
+    mode, wanted = MODES[cluster.metadata], frozenset(voters)
+    every = mode.addresses(cluster)
 
     def there() -> str:
         try:
-            members = questions.zookeeper_members(address, PORT)
+            members = mode.members(every[host], list(every.values()), PORT)
         except OSError as error:
             return f"it does not answer ({error})"
         return "" if members == wanted else f"it serves with {sorted(members) or 'nobody'}"
 
-    until(there, SERVING, f"ZooKeeper on {host} to serve with the voters {sorted(wanted)}")
+    what = f"{cluster.quorum.title} on {host} to serve with the voters {sorted(wanted)}"
+    until(there, SERVING, what)
 
 
 def serving(cluster: Cluster) -> list[str]:
-    """Return the voters that serve, as "host:port". Dead ones are left out because a client may
+    """Return the voters that serve, by address. Dead ones are left out because a client may
     wait for them. Raises NoQuorum if none serves.
     """
-
-    def mode(name: str) -> str:
-        address = f"{cluster.voters[name].address}:{cluster.ports.zookeeper}"
-        return address if questions.zookeeper_mode(address, PORT) else ""
-
-    answers = connect.each(cluster.voters, mode)
-    if found := [at for at in answers.values() if isinstance(at, str) and at]:
+    every = MODES[cluster.metadata].addresses(cluster)
+    modes = BY_METADATA[cluster.metadata].modes(every, PORT)
+    if found := [every[name] for name, mode in modes.items() if mode]:
         return found
-    raise NoQuorum([name for name in cluster.hosts if answers.get(name) == ""])
+    raise NoQuorum([name for name in cluster.hosts if name in modes], cluster.quorum.title)
 
 
 def until(there: Callable[[], str], seconds: float, what: str) -> None:

@@ -1,8 +1,8 @@
-"""`fab last-stand HOST`: narrow ZooKeeper's ensemble to the surviving voters, a minority.
+"""`fab last-stand HOST`: narrow the ensemble to the surviving voters, a minority.
 
 Only an operator starts this: it is safe only while the other machines stay off. The task shows what
 it knows and what it cannot know. It has those machines switched off (by the inventory's `fence`
-commands, or on the operator's word for each), copies ZooKeeper's data, and narrows the ensemble.
+commands, or on the operator's word for each), copies the voters' data, and narrows the ensemble.
 The guardian then sees a single broker, and lets it take writes alone.
 """
 
@@ -10,18 +10,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing
 
 from rich.console import Console
 from rich.text import Text
 
-from standfast.servers import questions, registered
-from standfast.servers.ask import registry
-from standfast.servers.deregister import deregister_at
+from standfast.quorum import connect as quorums
+from standfast.servers import questions
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Narrowed
-from standfastctl.cluster.observed.snapshot import LAST_STAND
 from standfastctl.cluster.recovery.ensemble import (
     Narrow,
     Refused,
@@ -36,6 +34,7 @@ from standfastctl.errors import RefusedError, ending
 from standfastctl.tasks.lock import Lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.recovery.fence import switch_off
+from standfastctl.tasks.recovery.modes import MODES
 
 WRITES = 60.0  # seconds for the brokers that are left to take writes
 ANSWER = 3.0  # seconds for a broker to say what it knows
@@ -72,8 +71,9 @@ def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> Non
         what = plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer"
         raise RefusedError(what)
     console.print(
-        f"ZooKeeper goes on with the data of {listed(plan.voters)}. What was acknowledged while "
-        "no surviving broker was in sync is lost: standfastctl audit --ledger names it"
+        f"{cluster.quorum.title} goes on with the data of {listed(plan.voters)}. What was "
+        "acknowledged while no surviving broker was in sync is lost: standfastctl audit --ledger "
+        "names it"
     )
     _narrow(cluster, console, _record(cluster, plan), seen)
 
@@ -87,7 +87,8 @@ def _begin(
     seen: Mapping[str, Sight],
 ) -> int:
     record = record_of(seen)
-    if record and all(not seen[name].complaint for name in _names(cluster, record)):
+    members = [seen[name] for name in _names(cluster, record)] if record else []
+    if record and not any(member.complaint or member.fault for member in members):
         if forks := elsewhere(record, seen):
             ensemble.refuse("last-stand", forks)
     else:  # with a record, an interrupted last stand is finished
@@ -122,29 +123,30 @@ def _agreed(
 
 
 def _record(cluster: Cluster, plan: Narrow) -> Narrowed:
-    numbers = tuple(sorted(cluster.voters[name].zookeeper_id for name in plan.voters))
+    numbers = tuple(sorted(cluster.voters[name].voter_id for name in plan.voters))
     return Narrowed(numbers, time.time(), ensemble.me(), plan.epoch, plan.zxid)
 
 
 def _narrow(
     cluster: Cluster, console: Console, record: Narrowed, seen: Mapping[str, Sight]
 ) -> None:
-    inside = _names(cluster, record)
+    inside, title, mode = _names(cluster, record), cluster.quorum.title, MODES[cluster.metadata]
     began = time.monotonic()
     done = [n for n in inside if seen[n].members == frozenset(record.voters) and seen[n].record]
     for name in inside:
         if name not in done:
-            console.print(f"{name}: ZooKeeper's data are copied, its ensemble is narrowed")
+            console.print(f"{name}: {title}'s data are copied, its ensemble is narrowed")
             ensemble.narrow(cluster, name, record)
     for name in inside:
         ensemble.serves(cluster, name, record.voters)
-    console.print(f"ZooKeeper serves on {listed(inside)} ({time.monotonic() - began:.0f} s)")
+    console.print(f"{title} serves on {listed(inside)} ({time.monotonic() - began:.0f} s)")
     alive = _brokers(cluster, inside, [name for name, at in seen.items() if at.complaint])
     if not alive:
         console.print("no broker answers: nothing takes writes until one is back")
         return
-    servers = [f"{cluster.voters[name].address}:{cluster.ports.zookeeper}" for name in inside]
-    _deregister(cluster, servers[0], alive, record)
+    servers = [mode.addresses(cluster)[name] for name in inside]
+    dead = {h.broker_id: cluster.brokers[n] for n, h in cluster.hosts.items() if n not in alive}
+    mode.dismiss(servers, dead, record.since)
     writing(cluster, servers, alive, again=len(done) == len(inside))
     console.print(f"{listed(alive)} {'takes' if len(alive) == 1 else 'take'} writes "
                   f"({time.monotonic() - began:.0f} s)")  # fmt: skip
@@ -158,7 +160,7 @@ def _narrow(
 
 
 def _names(cluster: Cluster, record: Narrowed) -> list[str]:
-    numbers = {v.zookeeper_id: name for name, v in cluster.voters.items()}
+    numbers = {v.voter_id: name for name, v in cluster.voters.items()}
     return [numbers[n] for n in record.voters if n in numbers]
 
 
@@ -171,17 +173,6 @@ def _brokers(cluster: Cluster, voters: Collection[str], dead: Collection[str]) -
     return [*(name for name in voters if name in cluster.hosts), *answering]
 
 
-def _deregister(cluster: Cluster, server: str, alive: list[str], record: Narrowed) -> None:
-    """Delete the dead brokers' registrations, to save waiting for their sessions to expire. If this
-    fails, the sessions still expire.
-    """
-    for host in cluster.hosts.values():
-        if host.name not in alive:
-            with suppress(*registered.errors()):
-                address = f"{host.address}:{cluster.ports.kafka}"
-                deregister_at(server, host.broker_id, address, record.since)
-
-
 def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool = False) -> None:
     """Wait until these brokers are registered and, if there is only one, it takes writes alone.
     `voters` are the addresses to ask. `again` says that the last stand began earlier, so other
@@ -190,20 +181,21 @@ def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool =
     wanted = {cluster.hosts[name].broker_id for name in alive}
 
     def there() -> str:
-        found = registry(voters)
-        if "complaint" in found:
-            return str(found["complaint"])
-        nodes = found["nodes"]
-        brokers = {int(path.rpartition("/")[2]) for path in nodes if path.startswith("/brokers/")}
+        try:
+            seen = quorum.look()
+        except OSError as error:
+            return str(error)
+        brokers = seen.registered
         if again and wanted < brokers:
             return ""
         if brokers != wanted:  # a dead one's registration ends with its session
             return f"registered: {sorted(brokers) or 'nobody'}"
-        if len(wanted) == 1 and LAST_STAND not in nodes:
+        if len(wanted) == 1 and seen.record is None:
             return "its guardian has not lowered min ISR yet"
         return ""
 
-    ensemble.until(there, WRITES, f"{listed(alive)} to take writes")
+    with closing(quorums.connect(cluster.metadata, voters)) as quorum:
+        ensemble.until(there, WRITES, f"{listed(alive)} to take writes")
 
 
 # --- what is shown, and asked ---
@@ -212,7 +204,8 @@ def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool =
 def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
     """Print the surviving and the silent voters, the partitions in sync, and what is unknown."""
     hosts = _brokers(cluster, plan.voters, plan.dead)
-    console.print(f"left:    {listed(plan.voters)}, ZooKeeper's data up to epoch {plan.epoch}")
+    data = f"{cluster.quorum.title}'s data up to epoch {plan.epoch}"
+    console.print(f"left:    {listed(plan.voters)}, {data}")
     console.print(f"silent:  {listed(plan.dead) or 'none'}")
     told = _told(cluster, hosts)
     if told is None:

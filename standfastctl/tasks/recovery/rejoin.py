@@ -55,7 +55,7 @@ def _voter(
     """Bring a voter into the ensemble, and return the ensemble's voters. The last one ends the
     narrowing.
     """
-    began = time.monotonic()
+    began, title = time.monotonic(), cluster.quorum.title
     if record := record_of(seen):
         asked = seen[host].logged
         seen = ensemble.look(cluster, after=record.zxid, at=asked)
@@ -64,7 +64,7 @@ def _voter(
     plan = rejoin(cluster, host, seen, discard)
     if isinstance(plan, Refused):
         ensemble.refuse("rejoin", plan)
-    number = cluster.voters[host].zookeeper_id
+    number = cluster.voters[host].voter_id
     numbers = tuple(sorted({*plan.record.voters, number}))
     wider = replace(plan.record, voters=numbers)
     # Mark the other voters as left out: their start gates reach nobody while the ensemble restarts.
@@ -74,9 +74,11 @@ def _voter(
     if plan.wipes:
         if plan.lost:
             console.print(f"{host}: {len(plan.lost)} changes that only it holds are put aside")
-        console.print(f"{host}: its ZooKeeper data are put aside")
+        console.print(f"{host}: its {title} data are put aside")
         # With two voters both must vote. The one with the tree leads, and sends it to the other.
-        ensemble.step(cluster, host, "wipe", *(["--vote"] if len(plan.voters) == 1 else []))
+        words = ["--vote"] if len(plan.voters) == 1 else []
+        ids = [seen[name].cluster for name in plan.voters if seen[name].cluster]
+        ensemble.step(cluster, host, "wipe", *words, *(f"--cluster-id={one}" for one in ids[:1]))
     # Restart the new voter first, then the followers, the leader last. So at every moment a
     # majority of the old ensemble and one of the new share a voter.
     order = sorted(plan.voters, key=lambda name: seen[name].mode == "leader")
@@ -87,7 +89,7 @@ def _voter(
             there = at.members == frozenset(numbers) and not (name == host and plan.wipes)
             if there and (at.record == wider or plan.ends):
                 continue
-            console.print(f"{name}: ZooKeeper starts with {len(numbers)} voters")
+            console.print(f"{name}: {title} starts with {len(numbers)} voters")
             ensemble.narrow(cluster, name, wider)
             moved.append(name)
             # The new voter must follow, with the tree, before the others count it. The exception is
