@@ -24,7 +24,7 @@ from standfast.on_disk import metadata_log
 from standfast.on_disk.format import FEATURES
 from standfast.on_disk.metadata_log import FOLDER
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.recovery.ensemble import Narrow, last_stand
+from standfastctl.cluster.recovery.ensemble import Narrow, Sight, last_stand
 from standfastctl.tasks.recovery import ensemble, rejoin
 from standfastctl.tasks.recovery import last_stand as task
 from standfastctl.tasks.recovery.modes import MODES
@@ -175,12 +175,12 @@ def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(
     machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     servers, cluster, console = machines.servers, machines.cluster, Console(file=io.StringIO())
+
+    def look(_: Cluster, after: int | None = None, at: int | None = None) -> dict[str, Sight]:
+        return {name: ensemble._look(cluster, of, after, at) for name, of in cluster.voters.items()}
+
     monkeypatch.setattr(ensemble, "step", machines.step)
-    monkeypatch.setattr(
-        ensemble, "look", lambda _, after=None, at=None: {
-            name: ensemble._look(cluster, voter, after, at) for name, voter in cluster.voters.items()
-        },
-    )  # fmt: skip
+    monkeypatch.setattr(ensemble, "look", look)
     servers.broker(cluster, A)
     servers.wait(f"broker-{A}")
     machines.stop(A)

@@ -163,6 +163,21 @@ def test_nothing_is_narrowed_before_all_others_are_off_and_silent(
         assert narrowed == [((3,), True)]
 
 
+def test_a_narrowed_ensemble_with_a_damaged_member_is_narrowed_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    well = Sight(holds=True, epoch=3, zxid=7, record=Narrowed((2, 3), 1.0, "ops@desk", 2, 5))
+    damaged = Sight(holds=True, fault="a checksum", record=well.record)
+    seen = {"kafka1": Sight(complaint="off"), "kafka2": damaged, "kafka3": well}
+    narrowed = []
+    monkeypatch.setattr(laststand, "show", lambda *_: None)
+    monkeypatch.setattr(laststand, "_narrow", lambda _, __, record, ___: narrowed.append(record))
+    monkeypatch.setattr(ensemble, "look", lambda _: seen)
+    console = Console(file=io.StringIO())
+    assert laststand._begin(cluster(tmp_path), console, "kafka3", ["kafka1"], True, seen) == 0
+    assert [record.voters for record in narrowed] == [(3,)]
+
+
 def test_a_command_is_a_list_of_words(tmp_path: Path) -> None:
     found = problems(tmp_path, "hosts: {kafka1: {fence: fence_ipmilan --off}}")
     assert any("hosts.kafka1.fence" in problem and "list of words" in problem for problem in found)

@@ -85,3 +85,12 @@ def test_an_empty_voter_that_begins_to_follow_is_asked_for_its_checksum(
     monkeypatch.setattr(ensemble, "look", look)
     first = inside(2, kafka1=there(holds=False, logged=-1))
     assert rejoin._rejoin(lab(), Console(file=io.StringIO()), "kafka1", False, first) == 0
+
+
+def test_a_voter_is_formatted_for_the_cluster_that_it_joins(
+    steps: Steps, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen = inside(2, kafka1=there(cluster="another"))
+    seen["kafka2"] = replace(seen["kafka2"], cluster="-id")
+    assert rejoined(monkeypatch, "kafka1", seen) == 0
+    assert steps[0] == ("kafka1", "wipe", "--vote", "--cluster-id=-id")
