@@ -690,7 +690,7 @@ def restore(_: Context, file: str, yes: bool = False, without: str = "") -> int:
     {0: "the survivors accept writes", 1: "they do not"},
 )
 def last_stand(_: Context, host: str, off: str = "", yes: bool = False) -> int:
-    """Let the surviving hosts accept writes without a ZooKeeper quorum.
+    """Let the surviving hosts accept writes without a quorum.
 
     It is safe only while the other machines stay off. Bring each of them back with
     `standfastctl rejoin`.

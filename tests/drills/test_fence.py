@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from standfast.servers import questions
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.fab import fab
 from standfastctl.drills.ground import Ground
@@ -17,6 +16,7 @@ from standfastctl.drills.outside import outside
 from standfastctl.drills.power import boot
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
+from tests.drills.test_last_stand import alone
 
 pytestmark = pytest.mark.drill
 
@@ -35,14 +35,11 @@ def test_who_is_cut_off_and_alive_is_switched_off_before_the_rest_goes_on(
         tree["hosts" if name in cluster.hosts else "witnesses"][name]["fence"] = command
     fencing = tmp_path / "fencing.yml"
     fencing.write_text(yaml.safe_dump(tree, sort_keys=False))
-    address = f"{cluster.voters[survivor].address}:{cluster.ports.zookeeper}"
     try:
         with outside():
             for name in others:
                 lab.link_down(name)
-        wait_until(
-            lambda: not questions.zookeeper_mode(address, 2.0), LONG, f"{survivor} to be alone"
-        )
+        wait_until(lambda: alone(cluster, survivor), LONG, f"{survivor} to be alone")
         done = fab(fencing, "last-stand", survivor, "--yes")
         assert done.code == 0, done.text
         with outside():

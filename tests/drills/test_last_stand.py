@@ -1,4 +1,4 @@
-"""The last stand by hand, and the way back, wrong turns and all: two hosts and both witnesses die.
+"""The last stand by hand, and the way back, wrong turns and all: all voters but one host's die.
 
 The tests go on from each other, in the order of this file, under one load.
 """
@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 
 import pytest
 
 from standfast.servers import questions
+from standfast.servers.voters import BY_METADATA
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts, monitor
@@ -23,11 +23,12 @@ from standfastctl.drills.power import boot
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.lab.machine import Lab
+from standfastctl.tasks.recovery.modes import MODES
 from tests.lab.conftest import Figure
 
 FIRST = 30.0  # seconds from the command to the first acknowledgement: the target
 WATCHED = 5.0  # seconds more: its start is tried again and again
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
 
 
 @pytest.fixture(scope="module")
@@ -77,16 +78,22 @@ def narrowed(cluster: Cluster) -> dict[str, str]:
     return {name: str(files) for name, files in left.items() if str(files).strip()}
 
 
+def alone(cluster: Cluster, name: str) -> bool:
+    """Whether a voter answers, and serves nobody."""
+    every = MODES[cluster.metadata].addresses(cluster)
+    return BY_METADATA[cluster.metadata].modes(every, 2.0).get(name) == ""
+
+
 def refused(done: Done, why: str, code: int = 1) -> None:
     assert done.code == code, done.text
     assert why in done.text, done.text
     assert code == 2 or "next: " in done.text, "what to do next is not said"
 
 
-def test_while_zookeeper_serves_there_is_nothing_to_do(
+def test_while_the_quorum_serves_there_is_nothing_to_do(
     cluster: Cluster, stream: Stream, survivor: str
 ) -> None:
-    refused(last_stand(cluster, survivor, "--off", "kafka3"), "ZooKeeper serves, with a quorum")
+    refused(last_stand(cluster, survivor, "--off", "kafka3"), "serves, with a quorum")
 
 
 def test_the_wrong_turns_are_refused(
@@ -94,12 +101,7 @@ def test_the_wrong_turns_are_refused(
 ) -> None:
     with outside():
         lab.kill(*dead)
-    address = f"{cluster.voters[survivor].address}:{cluster.ports.zookeeper}"
-
-    def alone() -> bool:
-        return not questions.zookeeper_mode(address, 2.0)
-
-    wait_until(alone, LONG, f"{survivor} to notice that it is alone")
+    wait_until(lambda: alone(cluster, survivor), LONG, f"{survivor} to notice that it is alone")
     refused(last_stand(cluster, "kafka9"), "no such host; there are kafka1, kafka2, kafka3", 2)
     refused(last_stand(cluster, survivor, "--off", survivor), f"--off names {survivor}")
     refused(last_stand(cluster, survivor, "--off", dead[0]), "--off does not name")
@@ -121,7 +123,7 @@ def test_the_survivor_takes_writes_alone(
     assert again.code == 0, again.text
     planned = fab(cluster.path, "plan")
     assert planned.code == 1, "a deploy and a roll are refused meanwhile"
-    assert "ZooKeeper's ensemble is narrowed" in " ".join(planned.text.split())
+    assert "ensemble is narrowed" in " ".join(planned.text.split())
     alarms = connect.run(cluster, survivor, f"journalctl -q -o cat --since @{at // 1000} -p crit")
     assert "alarm last-stand: " in alarms
     assert "alarm ensemble: " in alarms
@@ -130,23 +132,20 @@ def test_the_survivor_takes_writes_alone(
 def test_the_old_majority_that_is_switched_on_too_early_stays_out(
     cluster: Cluster, lab: Lab, stream: Stream, survivor: str, dead: list[str]
 ) -> None:
-    """Three of the five voters, with data from before: enough to elect a leader of their own."""
+    """A majority of the voters, with data from before: enough to elect a leader of their own."""
     early, at = dead[:3], now()
     with outside():
         boot(lab, early, print, wait=False)
-    addresses = {n: f"{cluster.voters[n].address}:{cluster.ports.zookeeper}" for n in early}
+    addresses = {name: cluster.voter_addresses[name] for name in early}
 
     def stay_out() -> None:
-        for name, address in addresses.items():
-            mode = ""
-            with suppress(OSError):
-                mode = questions.zookeeper_mode(address, 1.0)
-            assert not mode, f"{name} serves ({mode}): there are two ensembles"
+        voting = questions.each(stream.seen.voters.vote, addresses, 1.0)
+        assert not any(vote.role for vote in voting.values()), f"two ensembles: {voting}"
 
     def said() -> bool:
         """That it must not start, and who brings it back."""
         stay_out()
-        return "standfastctl rejoin" in hosts.journal(cluster, early[0], "zookeeper", at)
+        return "standfastctl rejoin" in hosts.journal(cluster, early[0], cluster.quorum.service, at)
 
     wait_until(said, LONG, "the gate to say why", every=0.5)
     until = time.monotonic() + WATCHED
@@ -160,7 +159,7 @@ def test_a_return_that_is_interrupted_goes_on(
     cluster: Cluster, stream: Stream, dead: list[str], figure: Figure
 ) -> None:
     with Running(cluster.path, "rejoin", dead[0]) as running:
-        running.says("its ZooKeeper data are put aside", 60)
+        running.says("data are put aside", 60)
         running.kill()
     done = rejoin(cluster, dead[0])
     assert done.code == 0, done.text
