@@ -294,6 +294,18 @@ sections:
           After a power cut, segments that were not closed are checked by so many threads at once.
           Set it to the number of cores of your hosts.
         safe: {between: [1, 64], why: "more threads than cores take longer"}
+      - name: metadata.max.retention.bytes
+        only: kraft
+        value: 8388608
+        reason: >-
+          Every start reads the broker's own copy of the metadata log, of which it needs only what
+          follows the newest snapshot. Kafka never deletes that. By default 100 MiB.
+        safe: {between: [1048576, 1073741824], why: "the copy would be cut at each snapshot, or make each start slow"}
+      - name: metadata.log.segment.bytes
+        only: kraft
+        value: 8388608
+        reason: Only whole segments of that copy are deleted. This is the least; by default 1 GiB.
+        safe: {at_most: 134217728, why: "the copy would be kept long past its time, and every start reads it"}
       - name: leader.imbalance.check.interval.seconds
         shared: true
         value: 15
