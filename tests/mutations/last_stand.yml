@@ -132,11 +132,8 @@ standfastctl/tasks/recovery/rescue.py:
   tests: [tasks/recovery/test_rescue]
   without:
     - why: A rescue gives nothing up where a better copy has come back meanwhile.
-      text: if after != state and not (better or gone)
-      becomes: if after != state
-    - why: Whoever changed a partition first was right.
-      text: client.set(path, json.dumps(after).encode(), stat.version)
-      becomes: client.set(path, json.dumps(after).encode(), -1)
+      text: if obstacle is not None
+      becomes: if False
 
 standfastctl/tasks/recovery/rejoin.py:
   tests: [tasks/recovery/test_rejoin]

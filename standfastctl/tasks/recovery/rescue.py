@@ -6,16 +6,17 @@ replica becomes the leader. Records that it lacks are lost; the task first says 
 
 from __future__ import annotations
 
-import json
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
 from typing import Any
 
 from rich.console import Console
 from rich.text import Text
 
-from standfast import clients
-from standfast.servers import ask_kafka, registered
+from standfast.quorum import connect as quorums
+from standfast.quorum.interface import Quorum, Seen, Unknown
+from standfast.servers import ask_kafka
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.recovery.partitions import (
@@ -34,11 +35,17 @@ from standfastctl.tasks import lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.recovery.screen import last_chance, show
 
-ANSWER = 5.0  # seconds for ZooKeeper to answer
 READ = 120.0  # seconds for a host to read its copies
 TOOL = 60.0  # seconds for Kafka's tool
 LEADS = 30.0  # seconds for a leader to be elected
 STARTS = 120.0  # seconds for a broker to pass its start gate, and to lead
+# The command that elects a replica once it is named.
+ELECT = {
+    # Kafka's own tool: the library's call fails (confluent-kafka 2.16: a SystemError).
+    "zookeeper": 'kafka-leader-election.sh --bootstrap-server "$KAFKA" --election-type unclean '
+    '${KAFKA_CLIENT:+--admin.config "$KAFKA_CLIENT"}',
+    "kraft": "",  # the guardian of its broker elects it
+}
 
 
 def main(elect: str, gone: str, yes: bool) -> int:
@@ -96,12 +103,12 @@ def stranded(cluster: Cluster) -> list[Stranded]:
     """Return every partition whose leader is not registered; usually no in-sync replica is either.
     Raises OSError.
     """
-    states, replicas, alive = _partitions(cluster)
+    seen = _partitions(cluster)
+    alive = seen.brokers
     hosts = {host.broker_id: name for name, host in cluster.hosts.items()}
     left = {
-        (topic, number): state
-        for topic, of in states.items()
-        for number, state in of.items()
+        (name.rpartition("-")[0], int(name.rpartition("-")[2])): state
+        for name, state in seen.states.items()
         if state.leader not in alive
     }
     if not left:
@@ -110,7 +117,7 @@ def stranded(cluster: Cluster) -> list[Stranded]:
     read = _read(cluster)
     found = []
     for (topic, number), state in sorted(left.items()):
-        of = [hosts[n] for n in replicas[topic, number] if n in hosts]
+        of = [hosts[n] for n in state.replicas if n in hosts]
         name = f"{topic}-{number}"
         found.append(
             Stranded(
@@ -127,30 +134,19 @@ def stranded(cluster: Cluster) -> list[Stranded]:
     return found
 
 
-def _partitions(
-    cluster: Cluster,
-) -> tuple[dict[str, dict[int, registered.State]], dict[tuple[str, int], list[int]], set[int]]:
-    """Every partition's state and replicas, and the registered brokers, out of ZooKeeper."""
-    client = clients.zookeeper(ensemble.serving(cluster), timeout=ANSWER)
+@contextmanager
+def _quorum(cluster: Cluster) -> Iterator[Quorum]:
+    """Raises NoQuorum, with the next step, if no voter serves."""
     try:
-        client.start(timeout=ANSWER)
-        client.sync("/brokers")
-        states = registered.states(client, ANSWER)
-        replicas = {
-            (topic, int(number)): list(of)
-            for topic in states
-            for number, of in json.loads(client.get(f"/brokers/topics/{topic}")[0])[
-                "partitions"
-            ].items()
-        }
-        alive = {int(number) for number in client.get_children("/brokers/ids")}
-    except registered.errors() as error:
-        why = str(error) or type(error).__name__
-        raise RemoteError(f"ZooKeeper does not say which partitions there are: {why}") from error
-    finally:
-        client.stop()
-        client.close()
-    return states, replicas, alive
+        with closing(quorums.connect(cluster.metadata, ensemble.serving(cluster))) as quorum:
+            yield quorum
+    except Unknown as error:
+        raise RemoteError(f"{cluster.quorum.title} cannot be asked: {error}") from error
+
+
+def _partitions(cluster: Cluster) -> Seen:
+    with _quorum(cluster) as quorum:
+        return quorum.partitions(True)
 
 
 def _copies(
@@ -211,50 +207,27 @@ def begin_empty(cluster: Cluster, lost: Places) -> None:
 
 
 def _name(cluster: Cluster, one: Stranded, plan: Election) -> None:
-    """Write the chosen replica into ZooKeeper as the only in-sync one. Raises OSError."""
+    """Name the chosen replica to the quorum as the next leader. Raises OSError."""
     number = cluster.hosts[plan.host].broker_id
-    path = f"/brokers/topics/{one.topic}/partitions/{one.number}/state"
-    client = clients.zookeeper(ensemble.serving(cluster), timeout=ANSWER)
-    try:
-        client.start(timeout=ANSWER)
-        data, stat = client.get(path)
-        # The controller reads this before it elects. The write is by version: an earlier one wins.
-        state = json.loads(data)
-        named = number in state["isr"]  # by a command that was interrupted
-        alive = set(map(int, client.get_children("/brokers/ids")))
-        better = alive & ({state["leader"]} if named else {state["leader"], *state["isr"]})
-        gone = number not in alive and not plan.held  # Kafka would elect a shorter one
-        decided = {registered.RESCUED: True} if plan.held else {}
-        after = {**state, "isr": [number], **decided}
-        if after != state and not (better or gone):
-            client.set(path, json.dumps(after).encode(), stat.version)
-    except registered.errors() as error:
-        raise RemoteError(f"{one.name}: ZooKeeper did not take it: {error!r}") from error
-    finally:
-        client.stop()
-        client.close()
-    if better or gone:  # things may have changed while the operator was being asked
-        now = f"broker {min(better)} is back" if better else f"the broker on {plan.host} is gone"
+    with _quorum(cluster) as quorum:
+        obstacle = quorum.choose(one.topic, one.number, number, plan.held)
+    if obstacle is not None:  # things may have changed while the operator was being asked
+        gone = obstacle == number
+        now = f"the broker on {plan.host} is gone" if gone else f"broker {obstacle} is back"
         raise RefusedError(f"{one.name}: {now}, and nothing was changed")
 
 
 def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:
-    """Have Kafka's controller elect the chosen replica, and wait for that. If the start gate held
-    that broker, the controller elects it by itself when it starts. Raises OSError.
+    """Have the chosen replica elected, and wait for that. If the start gate held that broker, it
+    is elected when it starts. Raises OSError.
     """
     number = cluster.hosts[plan.host].broker_id
-    if not plan.held:
-        # Kafka's own tool: the library's call fails (confluent-kafka 2.16: a SystemError).
-        elect = (
-            'kafka-leader-election.sh --bootstrap-server "$KAFKA" --election-type unclean '
-            '${KAFKA_CLIENT:+--admin.config "$KAFKA_CLIENT"} '
-            f"--topic {shlex.quote(one.topic)} --partition {one.number}"
-        )
+    if (elect := ELECT[cluster.metadata]) and not plan.held:
+        elect += f" --topic {shlex.quote(one.topic)} --partition {one.number}"
         connect.run(cluster, plan.host, tool(elect), TOOL)
 
     def there() -> str:
-        states, _, _ = _partitions(cluster)
-        leader = states[one.topic][one.number].leader
+        leader = _partitions(cluster).states[f"{one.topic}-{one.number}"].leader
         return "" if leader == number else f"its leader is {leader}"
 
     ensemble.until(there, STARTS if plan.held else LEADS, f"{plan.host} to lead {one.name}")

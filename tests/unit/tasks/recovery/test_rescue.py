@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import io
 import json
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from rich.console import Console
 
-from standfast import clients
-from standfast.servers import registered
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.recovery.partitions import (
@@ -142,21 +141,30 @@ def test_what_a_held_broker_has_whole_needs_no_decision() -> None:
     assert not comes_back(whole, ())
 
 
-def test_a_held_broker_is_named_with_the_decision_and_starts(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Kafka's tool is not asked: its controller elects who is in sync when it registers."""
-    fake = FakeZooKeeper(-1, [1], "23")
-    monkeypatch.setattr(clients, "zookeeper", lambda *_, **__: fake)
+def choices(monkeypatch: pytest.MonkeyPatch, obstacle: int | None = None) -> list[Any]:
+    """What is named to a quorum whose answer is `obstacle`, which tools run, and the waits."""
+    done: list[Any] = []
+    quorum = SimpleNamespace(choose=lambda *what: done.append(what) or obstacle, close=lambda: None)
+    monkeypatch.setattr(rescue.quorums, "connect", lambda *_: quorum)
     monkeypatch.setattr(rescue.ensemble, "serving", lambda _: ["10.0.0.12:2181"])
-    waits: list[float] = []
-    monkeypatch.setattr(rescue.ensemble, "until", lambda _, most, __: waits.append(most))
-    monkeypatch.setattr(connect, "run", lambda *_: pytest.fail("nothing is run"))
-    plan = Election("kafka1", 9402, 9500, held=True)
-    rescue._name(cluster, HOLDS, plan)
-    assert fake.written == [{**fake.state, "isr": [1], registered.RESCUED: True}]
-    rescue._lead(cluster, HOLDS, plan)
-    assert waits == [rescue.STARTS]
+    monkeypatch.setattr(rescue.ensemble, "until", lambda _, most, __: done.append(most))
+    monkeypatch.setattr(connect, "run", lambda _, host, *__: done.append(f"a tool on {host}"))
+    return done
+
+
+@pytest.mark.parametrize(
+    ("metadata", "held", "then"),
+    [
+        ("zookeeper", False, ["a tool on kafka1", rescue.LEADS]),
+        ("zookeeper", True, [rescue.STARTS]),
+        ("kraft", False, [rescue.LEADS]),
+    ],
+)
+def test_kafkas_tool_elects_only_what_nothing_else_would(metadata, held, then, cluster, monkeypatch):
+    """On KRaft it would take the first live replica, not the chosen one."""
+    done, plan = choices(monkeypatch), Election("kafka1", 9402, 9500, held)
+    rescue._elect(replace(cluster, metadata=metadata), Console(file=io.StringIO()), [(HOLDS, plan)])
+    assert done == [("trades", 3, 1, held), *then]
 
 
 # --- what is refused ---
@@ -332,29 +340,6 @@ def test_a_host_that_answers_nonsense_was_not_asked(
     assert silent["kafka1"].startswith("kafka1: an answer that makes no sense")
 
 
-class FakeZooKeeper:
-    """The state of one partition, and who is registered; notes what is written."""
-
-    def __init__(self, leader: int, isr: list[int], alive: str) -> None:
-        self.state = {"leader": leader, "isr": isr, "leader_epoch": 4}
-        self.alive = list(alive)
-        self.written: list[dict[str, Any]] = []
-
-    def start(self, timeout: float) -> None: ...
-    def stop(self) -> None: ...
-    def close(self) -> None: ...
-
-    def get(self, _: str) -> tuple[bytes, Any]:
-        return json.dumps(self.state).encode(), SimpleNamespace(version=9)
-
-    def get_children(self, _: str) -> list[str]:
-        return self.alive
-
-    def set(self, _: str, data: bytes, version: int) -> None:
-        assert version == 9
-        self.written.append(json.loads(data))
-
-
 @pytest.mark.parametrize(
     ("waits", "then"),
     [
@@ -386,40 +371,10 @@ def test_without_a_quorum_the_next_step_is_another_command(
 
 
 @pytest.mark.parametrize(
-    ("leader", "isr", "alive", "written", "says"),
-    [
-        (-1, [1], "23", [[2]], ""),
-        (1, [1], "23", [[2]], ""),
-        (-1, [2], "23", [], ""),
-        (1, [1], "123", [], "broker 1 is back"),
-        (-1, [1], "123", [], "broker 1 is back"),
-        (3, [3, 2], "23", [], "broker 3 is back"),
-        (-1, [1], "3", [], "the broker on kafka2 is gone"),
-        (-1, [2], "3", [], "the broker on kafka2 is gone"),
-    ],
+    ("obstacle", "says"), [(1, "broker 1 is back"), (2, "the broker on kafka2 is gone")]
 )
-def test_what_changed_while_the_operator_was_asked_ends_it(
-    leader: int,
-    isr: list[int],
-    alive: str,
-    written: list[list[int]],
-    says: str,
-    cluster: Cluster,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Nobody is taken out of the in-sync set who lives, and Kafka is not let elect another."""
-    fake, ran = FakeZooKeeper(leader, isr, alive), []
-    monkeypatch.setattr(clients, "zookeeper", lambda *_, **__: fake)
-    monkeypatch.setattr(rescue.ensemble, "serving", lambda _: ["10.0.0.12:2181"])
-    monkeypatch.setattr(rescue.ensemble, "until", lambda *_: None)
-    monkeypatch.setattr(connect, "run", lambda *words: ran.append(words) or "")
-    plan = Election("kafka2", 9346, None)
-    if says:
-        with pytest.raises(OSError, match=f"trades/3: {says}, and nothing was changed"):
-            rescue._name(cluster, stranded(), plan)
-    else:
-        rescue._name(cluster, stranded(), plan)
-        rescue._lead(cluster, stranded(), plan)
-    assert [state["isr"] for state in fake.written] == written
-    assert all(state["leader_epoch"] == 4 for state in fake.written)
-    assert len(ran) == (not says)
+def test_what_changed_while_the_operator_was_asked_ends_it(obstacle, says, cluster, monkeypatch):
+    done, plan = choices(monkeypatch, obstacle), Election("kafka2", 9346, None)
+    with pytest.raises(OSError, match=f"trades/3: {says}, and nothing was changed"):
+        rescue._elect(cluster, Console(file=io.StringIO()), [(stranded(), plan)])
+    assert done == [("trades", 3, 2, False)]
