@@ -163,7 +163,7 @@ def confirmed(state: QuorumState, earlier: QuorumState, states: Mapping[str, Quo
 
     A later leader needs a majority in a later epoch. There was none if a majority is still in this
     epoch, or if it has since fetched a record that was written after `earlier`. The second serves
-    a client that reaches only the leader, which writes a record twice a second. No clock is used.
+    a client that reaches only the leader, which writes a record once a second. No clock is used.
     """
     if state.leader is None or state.high_watermark < 0:
         return False

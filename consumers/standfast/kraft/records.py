@@ -40,8 +40,10 @@ class Record(NamedTuple):
     epoch: int = 0
 
 
-def read(content: bytes) -> Iterator[Record]:
-    """Yield the records of consecutive batches. A last batch that is cut short is left out."""
+def read(content: bytes, since: int = 0) -> Iterator[Record]:
+    """Yield the records of consecutive batches, from the batch with the offset `since` on. A last
+    batch that is cut short is left out.
+    """
     from google_crc32c import value as crc32c
 
     at = 0
@@ -52,10 +54,12 @@ def read(content: bytes) -> Iterator[Record]:
         start, at = at + _HEAD.size, at + _LENGTH_AT + length
         if at > len(content):
             return
+        attributes, last, *_, count = _BODY.unpack_from(content, start)
+        if base + last < since:
+            continue
         body = content[start:at]
         if crc32c(body) != crc:
             raise OSError(f"the metadata batch at offset {base} has a wrong checksum")
-        attributes, *_, count = _BODY.unpack_from(body)
         if attributes & _COMPRESSED:
             raise OSError(f"the metadata batch at offset {base} is compressed")
         batch = Reader(body, _BODY.size)
