@@ -38,6 +38,7 @@ SUBCOMMANDS = {
     "ensemble": "standfast.ensemble.command",
     "format": "standfast.on_disk.format",
     "copies": "standfast.on_disk.copies",
+    "seed": "standfast.on_disk.seed",
     "ask": "standfast.servers.ask",
     "topics": "standfast.topics.command",
     "wait": "standfast.servers.wait",
@@ -64,6 +65,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   gate        keep a server from starting on a damaged copy
   format      format the disk of a KRaft broker or controller, once
   copies      print how far this broker's copies of partitions go
+  seed        read a broker's copy of KRaft's metadata, or give a controller a snapshot
   ask         print what the cluster's Kafka and ZooKeeper say, as JSON
   ensemble    narrow the quorum to the voters that are left, and end that
   guardian    let the last broker alive take writes alone, and end that again

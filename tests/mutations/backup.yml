@@ -13,6 +13,13 @@ standfastctl/tasks/backup/backup.py:
 standfastctl/cluster/recovery/tree.py:
   tests: [cluster/recovery/test_tree]
   without:
+    - why: A restored notification makes the brokers skip later revocations.
+      text: (*MOMENTS, CLUSTER)
+      becomes: (CLUSTER,)
+
+standfastctl/cluster/recovery/rebuild.py:
+  tests: [cluster/recovery/test_tree]
+  without:
     - why: An older leader's copy may be longer, and lack what was acknowledged later.
       text: 'return (copy.epoch if copy.epoch >= 0 else copy.noted, copy.end)'
       becomes: return (0, copy.end)
@@ -28,9 +35,6 @@ standfastctl/cluster/recovery/tree.py:
     - why: Two leaders never have the same epoch.
       text: max(copy.epoch, copy.noted) for copy
       becomes: copy.epoch for copy
-    - why: A restored notification makes the brokers skip later revocations.
-      text: (*MOMENTS, CLUSTER)
-      becomes: (CLUSTER,)
     - why: A backup's throttles do not slow the replicas for ever.
       text: if THROTTLED not in key
       becomes: if True
@@ -38,8 +42,8 @@ standfastctl/cluster/recovery/tree.py:
       text: return len(epochs) < len(possible) and epochs.count(max(epochs)) < wanted
       becomes: return False
     - why: A producer's records are not taken for those of one that had its number before.
-      text: 'end = int(now * 1000)'
-      becomes: 'end = 999'
+      text: return int(now * 1000)
+      becomes: return 999
 
 consumers/standfast/gate/broker.py:
   tests: [standfast/gate/test_broker]
@@ -68,8 +72,8 @@ standfastctl/tasks/backup/restore_checks.py:
       text: 'if len(set(ids.values())) != 1:'
       becomes: 'if False:'
     - why: Another cluster's backup is refused before a broker is stopped.
-      text: 'if before and before[CLUSTER]["id"] != number:'
-      becomes: 'if False:'
+      text: cluster_id(before)) != number
+      becomes: cluster_id(before)) is None
     - why: A machine without Standfast is refused before a broker is stopped.
       text: if "bare" in words
       becomes: if False
@@ -77,7 +81,7 @@ standfastctl/tasks/backup/restore_checks.py:
       text: allow.missing(changes, again)
       becomes: '""'
     - why: The retention in a backup counts as much as the hosts' record.
-      text: topic_configs(before))
+      text: store.topic_configs(before))
       becomes: '{})'
 
 standfastctl/tasks/backup/restore.py:
@@ -86,18 +90,25 @@ standfastctl/tasks/backup/restore.py:
     - why: What may be lost is named, with --yes too.
       text: "if made.doubtful:"
       becomes: "if False:"
+    - why: A restore checks again after its first prompt.
+      text: 'if not yes:  #'
+      becomes: 'if False:  #'
+    - why: A restore checks again after the prompt about lost replicas.
+      text: "serving, number, before = check(cluster, before, again)\n    store"
+      becomes: "pass\n    store"
+    - why: An empty broker does not give the cluster a new id.
+      text: store.format_empty_brokers(cluster, number)
+      becomes: pass
+    - why: A backup of the other mode is refused.
+      text: backup.metadata != cluster.metadata
+      becomes: "False"
+
+standfastctl/tasks/backup/zookeeper.py:
+  tests: [tasks/backup/test_restore]
+  without:
     - why: The brokers may start only once all of the tree is there.
       text: 'tree.write(servers, {"/consumers": "", **nodes}, owner)'
       becomes: pass
     - why: A restore brings back no old password and no revoked key.
       text: with_access(made.nodes, cluster, passwords, os.urandom(24))
       becomes: made.nodes
-    - why: A restore checks again after its first prompt.
-      text: 'if not yes:  #'
-      becomes: 'if False:  #'
-    - why: A restore checks again after the prompt about lost replicas.
-      text: "serving, number = check(cluster, before, again)\n    _mark"
-      becomes: "pass\n    _mark"
-    - why: An empty broker does not give the cluster a new id.
-      text: _mark_empty_brokers(cluster, number)
-      becomes: pass

@@ -26,6 +26,7 @@ from standfast.on_disk import small_files
 from standfast.on_disk.aside import STAMP, put_aside
 from standfast.on_disk.content import WINDOW, Content
 from standfast.on_disk.layout import DATA
+from standfast.on_disk.metadata_log import FOLDER
 from standfast.on_disk.segments import Damaged, batches, checkpoint, end_of, segments
 
 if TYPE_CHECKING:
@@ -175,9 +176,8 @@ class Data:
     def partitions(self) -> list[str]:
         """The copies that are there, by name."""
         there = self.folder.iterdir() if self.folder.is_dir() else ()
-        return sorted(
-            path.name for path in there if path.is_dir() and path.name.rpartition("-")[2].isdigit()
-        )
+        folders = (path.name for path in there if path.is_dir() and path.name != FOLDER)
+        return sorted(name for name in folders if name.rpartition("-")[2].isdigit())
 
     def mend(self, fault: Fault, aside: Path) -> str:
         """Take what is damaged out of the copy, for Kafka to refetch. Returns what was done.

@@ -1,4 +1,4 @@
-"""The applications' ACLs, quotas and passwords as nodes of ZooKeeper's tree. Pure.
+"""The applications' ACLs, quotas and passwords as ZooKeeper's nodes or KRaft's records. Pure.
 
 A restore takes them from the inventory: a backup's would bring back an old password, or a key that
 was revoked since.
@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
@@ -19,6 +19,13 @@ from standfastctl.cluster.security.quotas import quotas
 
 LITERAL, PREFIXED, USERS = "/kafka-acl/", "/kafka-acl-extended/prefixed/", "/config/users/"
 ROUNDS = 16384  # of PBKDF2, as a deploy sets them
+# The protocol's numbers.
+KINDS = {"topic": 2, "group": 3, "transactional_id": 5}
+OPERATIONS = {
+    "all": 2, "read": 3, "write": 4, "create": 5, "delete": 6, "describe": 8,
+    "describe_configs": 10,
+}  # fmt: skip
+IS_LITERAL, IS_PREFIXED, DENY, ALLOW, SHA_512 = 3, 4, 2, 3, 2
 
 
 def with_access(
@@ -46,19 +53,43 @@ def with_access(
     for quota in quotas(cluster):
         user(quota.principal)[quota.what] = str(quota.most)
     for name, password in passwords.items():
-        user(name)["SCRAM-SHA-512"] = _scram(password, salt + name.encode())
+        parts = _scram(password, salt + name.encode())
+        text = ",".join(f"{key}={base64.b64encode(of).decode()}" for key, of in parts.items())
+        user(name)["SCRAM-SHA-512"] = f"{text},iterations={ROUNDS}"
     return found
+
+
+def access_records(
+    cluster: Cluster, passwords: Mapping[str, str], salt: bytes
+) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the same as metadata records, each as its kind and its fields."""
+    for grant in grants(cluster):
+        operation = grant.operation.removeprefix("not ")
+        yield "AccessControlEntry", {
+            "id": hashlib.sha256(salt + repr(grant).encode()).digest()[:16],
+            "kind": KINDS[grant.kind], "resource": grant.name.removesuffix("…"),
+            "pattern": IS_PREFIXED if grant.name.endswith("…") else IS_LITERAL,
+            "principal": grant.principal, "host": "*", "operation": OPERATIONS[operation],
+            "permission": ALLOW if operation == grant.operation else DENY,
+        }  # fmt: skip
+    for quota in quotas(cluster):
+        user = [{"kind": "user", "name": quota.principal.removeprefix("User:")}]
+        yield (
+            "ClientQuota",
+            {"entity": user, "key": quota.what, "value": quota.most, "remove": False},
+        )
+    for name, password in passwords.items():
+        how = {"name": name, "mechanism": SHA_512, "iterations": ROUNDS}
+        yield "UserScramCredential", {**how, **_scram(password, salt + name.encode())}
 
 
 def _camel(word: str) -> str:
     return word.title().replace("_", "")
 
 
-def _scram(password: str, salt: bytes) -> str:
-    """Return a SCRAM credential (RFC 5802) as Kafka stores it."""
+def _scram(password: str, salt: bytes) -> dict[str, bytes]:
+    """Return the parts of a SCRAM credential (RFC 5802), by Kafka's names."""
     salted = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, ROUNDS)
     stored = hashlib.sha512(hmac.digest(salted, b"Client Key", "sha512")).digest()
     server = hmac.digest(salted, b"Server Key", "sha512")
-    parts = {"salt": salt, "stored_key": stored, "server_key": server}
-    text = ",".join(f"{name}={base64.b64encode(of).decode()}" for name, of in parts.items())
-    return f"{text},iterations={ROUNDS}"
+    return {"salt": salt, "stored_key": stored, "server_key": server}

@@ -10,8 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-ABOUT, TREE, SETS, INVENTORY = "backup.json", "zookeeper.json", "sets.json", "inventory/"
-FORMAT = 1  # stands in ABOUT; a backup without a number has this format too
+ABOUT, SETS, INVENTORY = "backup.json", "sets.json", "inventory/"
+# The format stands in ABOUT, and is 1 without a number. A release before KRaft reads only that one.
+FORMATS = {"zookeeper": 1, "kraft": 2}
 MODE = 0o600
 DAMAGED = (tarfile.TarError, EOFError, zlib.error, KeyError, TypeError, ValueError, OSError)
 DECRYPT = "where it is encrypted, decrypt it first: age --decrypt, or gpg --decrypt"
@@ -19,20 +20,22 @@ DECRYPT = "where it is encrypted, decrypt it first: age --decrypt, or gpg --decr
 
 @dataclass(frozen=True)
 class Backup:
-    """`about`: the cluster's "name", "at" (Unix seconds), "by" whom. `tree`: ZooKeeper's nodes, by
-    path. `sets`: the fingerprint that each link names ("kafka/current"), by machine. `files`: the
-    inventory and what it names, by path.
+    """`about`: the cluster's "name", "at" (Unix seconds), "by" whom. `tree`: the metadata, as the
+    store of the mode `metadata` reads it. `sets`: the fingerprint that each link names
+    ("kafka/current"), by machine. `files`: the inventory and what it names, by path.
     """
 
     about: Mapping[str, Any]
     tree: Mapping[str, Any]
     sets: Mapping[str, Mapping[str, str]]
     files: Mapping[str, bytes]
+    metadata: str = "zookeeper"
 
 
 def pack(backup: Backup) -> bytes:
     """The backup as a tar.gz."""
-    texts = {ABOUT: {"format": FORMAT, **backup.about}, TREE: backup.tree, SETS: backup.sets}
+    about = {"format": FORMATS[backup.metadata], **backup.about}
+    texts = {ABOUT: about, f"{backup.metadata}.json": backup.tree, SETS: backup.sets}
     parts = {name: json.dumps(of, indent=1).encode() for name, of in texts.items()}
     parts |= {f"{INVENTORY}{path.lstrip('/')}": of for path, of in backup.files.items()}
     return tar_of(parts, backup.about["at"])
@@ -58,12 +61,14 @@ def unpack(content: bytes, place: str) -> Backup:
             files = {m.name: tar.extractfile(m) for m in tar.getmembers() if m.isfile()}
             parts = {name: file.read() for name, file in files.items() if file}
         about = dict(json.loads(parts.pop(ABOUT)))
-        if (version := int(about.pop("format", 1))) <= FORMAT:
-            tree, sets = (json.loads(parts.pop(name)) for name in (TREE, SETS))
+        version = int(about.pop("format", 1))
+        if mode := {number: name for name, number in FORMATS.items()}.get(version):
+            tree, sets = (json.loads(parts.pop(name)) for name in (f"{mode}.json", SETS))
             inventory = {name.removeprefix(INVENTORY): of for name, of in parts.items()}
-            return Backup(about, tree, sets, inventory)
+            return Backup(about, tree, sets, inventory, mode)
     except DAMAGED as error:
         raise OSError(f"{place}: is no backup, or a damaged one ({error}); {DECRYPT}") from None
+    newest = max(FORMATS.values())
     raise OSError(
-        f"{place}: has format {version}, this release reads {FORMAT}: update standfastctl"
+        f"{place}: has format {version}, this release reads {newest}: update standfastctl"
     )

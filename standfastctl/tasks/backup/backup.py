@@ -1,7 +1,7 @@
-"""`fab backup`: ZooKeeper's tree, the inventory and the sets' fingerprints, in one file.
+"""`fab backup`: the metadata, the inventory and the sets' fingerprints, in one file.
 
-The tree is read node by node from the leader, not copied from a disk. `fab restore` takes the
-cluster's configuration from the tree, and the location of records from the brokers' disks.
+The metadata is read from the quorum's leader, not copied from a disk. `fab restore` takes the
+cluster's configuration from it, and the location of records from the brokers' disks.
 """
 
 from __future__ import annotations
@@ -16,17 +16,16 @@ from standfast.textfile import sync_folder
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import SETS
 from standfastctl.cluster.model import Cluster, Script
-from standfastctl.cluster.recovery.tree import CLUSTER, TOPICS
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import listed
 from standfastctl.errors import RefusedError, ending
 from standfastctl.paths import PROJECT
-from standfastctl.tasks.backup import archive, tree
+from standfastctl.tasks.backup import archive
 from standfastctl.tasks.backup.archive import MODE, Backup
 from standfastctl.tasks.backup.encrypt import encrypted, program
+from standfastctl.tasks.backup.stores import STORES
 from standfastctl.tasks.lock import me
-from standfastctl.tasks.recovery import ensemble
 
 LINKS = f"cd {SETS} && find . -maxdepth 2 -type l -printf '%P %l\\n'"
 
@@ -56,9 +55,8 @@ def main(to: str, recipient: str) -> int:
         except (OSError, KeyboardInterrupt) as error:
             error.add_note("nothing was written")
             raise
-    topics = [path for path in backup.tree if path.startswith(TOPICS)]
     console.print(f"{file}  {show_size(len(content))}", markup=False)
-    console.print(f"  ZooKeeper's tree: {len(backup.tree)} nodes, {len(topics)} topics")
+    console.print(f"  {STORES[cluster.metadata].summary(backup.tree)}")
     console.print(f"  the inventory: {listed(backup.files)}", markup=False)
     console.print(f"  which sets run on {listed(backup.sets)}")
     for name, why in silent.items():
@@ -81,17 +79,14 @@ def _name(cluster: Cluster, recipient: str) -> str:
 
 def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
     """Return a backup, and by machine why its sets could not be read. Raises OSError."""
-    nodes = tree.read(ensemble.serving(cluster))
-    if CLUSTER not in nodes:
-        what = "ZooKeeper knows no cluster: no broker ever started"
-        raise RefusedError(what, then="standfastctl status")
+    metadata = STORES[cluster.metadata].read(cluster)
     about = {"name": cluster.name, "at": time.time(), "by": me()}
     links, silent = tasks.split(tasks.run_on(cluster, cluster.nodes, sh(LINKS)))
     sets = {
         name: dict(line.split(" ", 1) for line in sorted(of.splitlines()))
         for name, of in links.items()
     }
-    return Backup(about, nodes, sets, files(cluster)), silent
+    return Backup(about, metadata, sets, files(cluster), cluster.metadata), silent
 
 
 def files(cluster: Cluster) -> dict[str, bytes]:

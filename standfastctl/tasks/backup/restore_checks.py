@@ -6,22 +6,17 @@ from collections.abc import Mapping
 from typing import Any
 
 from standfastctl import connect, tasks
-from standfastctl.cluster.files.layout import DATA, META, SETS, SNAPSHOTS, TRANSACTIONS
+from standfastctl.cluster.files.layout import DATA, META, SETS
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.plan import consent, deployed
 from standfastctl.cluster.recovery.ensemble import Refused
-from standfastctl.cluster.recovery.tree import CLUSTER, topic_configs
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.words import listed
 from standfastctl.connect import allow
+from standfastctl.tasks.backup.stores import STORES
 from standfastctl.tasks.recovery import ensemble
 
 START = "standfastctl status; standfastctl deploy starts what is stopped"
-# An ensemble that started and was never written to has only the empty snapshot.0.
-HOLDS = sh(
-    f"find {SNAPSHOTS}/version-2 {TRANSACTIONS}/version-2 -name 'log.*' -o -name 'snapshot.*' "
-    "! -name snapshot.0 2>/dev/null | head -n 1"
-)
 # What a machine has: the id of its broker's cluster, and whether Standfast is installed.
 HAS = sh(
     f"{{ grep -aE '^cluster.id=[A-Za-z0-9_-]+$' {META} 2>/dev/null; true; }}",
@@ -31,25 +26,30 @@ HAS = sh(
 LISTED = sh(f"{{ [ ! -e {SETS}/topics/current ] || cat {SETS}/topics/current/{deployed.LIST}; }}")
 
 
-def check(cluster: Cluster, before: Mapping[str, Any], again: str) -> tuple[bool, str]:
-    """Return whether ZooKeeper serves already, and the cluster id; or exit with a refusal. `before`
-    is the backup's tree, `again` the command that repeats the restore. Raises OSError.
+def check(
+    cluster: Cluster, before: Mapping[str, Any], again: str
+) -> tuple[bool, str, Mapping[str, Any]]:
+    """Return whether the quorum serves already, the cluster id, and the newest metadata that is
+    left; or exit with a refusal. `before` is the backup's metadata, `again` the command that
+    repeats the restore. Raises OSError.
     """
+    store = STORES[cluster.metadata]
     serving = _serving(cluster)
     if refused := refusal(cluster, serving):
         ensemble.refuse("restore", refused)
     number = identify(cluster, before)
     if isinstance(number, Refused):
         ensemble.refuse("restore", number)
+    before = store.newest(cluster, before)
     lists = tasks.all_of(tasks.run_on(cluster, cluster.hosts, LISTED)).values()
-    changes = consent.of_restore(cluster, deployed.parsed(lists), topic_configs(before))
+    changes = consent.of_restore(cluster, deployed.parsed(lists), store.topic_configs(before))
     if text := allow.missing(changes, again):
         connect.die(f"restore: refused:{text}")
-    return serving, number
+    return serving, number, before
 
 
 def _serving(cluster: Cluster) -> bool:
-    """Whether ZooKeeper serves, on any machine."""
+    """Whether a voter serves, on any machine."""
     try:
         return bool(ensemble.serving(cluster))
     except ensemble.NoQuorum:
@@ -57,15 +57,15 @@ def _serving(cluster: Cluster) -> bool:
 
 
 def refusal(cluster: Cluster, serving: bool) -> Refused | None:
-    """Return why ZooKeeper must not start anew, or None. Any data that a voter still has is newer
+    """Return why the quorum must not start anew, or None. Any data that a voter still has is newer
     than a backup. Raises OSError.
     """
+    store, title = STORES[cluster.metadata], cluster.quorum.title
     if serving:  # an earlier restore may have come so far
-        if CLUSTER not in connect.registry(cluster):
-            return None
-        return Refused("ZooKeeper serves, and knows its cluster", START)
+        knows = store.knows_cluster(cluster)
+        return Refused(f"{title} serves, and knows its cluster", START) if knows else None
     voters = cluster.there(cluster.voters)
-    found = connect.each(voters, lambda name: connect.run(cluster, name, HOLDS).strip())
+    found = connect.each(voters, lambda name: connect.run(cluster, name, store.HOLDS).strip())
     if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:
         gone = "where it is a witness that is destroyed: --without it"
         return Refused(f"what it holds is not known: {'; '.join(silent)}", f"switch it on; {gone}")
@@ -75,13 +75,13 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
             "standfastctl status; where no quorum comes back: "
             f"standfastctl last-stand {(hosts or holding)[0]}"
         )
-        why = f"ZooKeeper's data are still there on {listed(holding)}, newer than any backup"
+        why = f"{title}'s data are still there on {listed(holding)}, newer than any backup"
         return Refused(why, then)
     return None
 
 
 def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
-    """Return the cluster id on the brokers' disks, or why the machines and the backup's tree do not
+    """Return the cluster id on the brokers' disks, or why the machines and the backup do not
     fit together. Changes nothing. Raises OSError.
     """
     answers = tasks.all_of(tasks.run_on(cluster, cluster.present, HAS))
@@ -103,8 +103,8 @@ def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
         )
         return Refused(f"the brokers' data are not of one cluster ({said})", then)
     number = next(iter(ids.values()))
-    if before and before[CLUSTER]["id"] != number:
-        why = f"the backup is of cluster {before[CLUSTER]['id']}, the brokers' data of {number}"
+    if before and (backed_up := STORES[cluster.metadata].cluster_id(before)) != number:
+        why = f"the backup is of cluster {backed_up}, the brokers' data of {number}"
         return Refused(
             why, "standfastctl restore with a backup of this cluster, or standfastctl restore none"
         )

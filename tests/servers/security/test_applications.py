@@ -25,7 +25,7 @@ from confluent_kafka.admin import (
 from standfast import clients
 from standfastctl import connect
 from standfastctl.cluster.model import Application, Cluster, Topic
-from standfastctl.cluster.recovery.tree import GAPS
+from standfastctl.cluster.recovery.rebuild import GAPS
 from standfastctl.cluster.security.grants import grants
 from standfastctl.connect import authority
 from standfastctl.drills.wait import wait_until

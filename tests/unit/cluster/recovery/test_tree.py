@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from standfast.topics.plan import assignment
 from standfastctl.cluster.recovery.partitions import Copy
-from standfastctl.cluster.recovery.tree import CLUSTER, KEPT, OWN, Tree, restored
+from standfastctl.cluster.recovery.rebuild import KEPT, OWN
+from standfastctl.cluster.recovery.tree import CLUSTER, Tree, restored
 
 NOW = 1_800_000_000.0
 STATE = "/brokers/topics/{}/partitions/{}/state"

@@ -127,8 +127,8 @@ def test_a_backup_has_a_format_and_a_newer_one_is_refused_with_the_remedy():
     packed = archive.pack(archive.Backup({"at": 1.0}, {}, {}, {}))
     with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
         assert json.load(tar.extractfile("backup.json")) == {"format": 1, "at": 1.0}
-    with pytest.raises(OSError, match=r"it: has format 2, .* update standfastctl"):
-        archive.unpack(archive.tar_of({"backup.json": b'{"format": 2}'}, 1.0), "it")
+    with pytest.raises(OSError, match=r"it: has format 3, .* update standfastctl"):
+        archive.unpack(archive.tar_of({"backup.json": b'{"format": 3}'}, 1.0), "it")
 
 
 def test_an_inventory_outside_the_project_is_backed_up(cluster, tmp_path, monkeypatch):

@@ -16,7 +16,7 @@ from standfast.gate import whose
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.recovery.tree import CLUSTER
-from standfastctl.tasks.backup import restore, restore_checks, tree
+from standfastctl.tasks.backup import restore, restore_checks, tree, zookeeper
 from standfastctl.tasks.recovery import ensemble
 from tests.unit.verify_base import lab
 
@@ -45,7 +45,7 @@ class Machines:
     def run(self, _: Cluster, name: str, command: str, seconds: float = 30) -> str:
         if name == self.silent:
             raise OSError(f"{name}: does not answer")
-        if command == restore_checks.HOLDS:
+        if command == zookeeper.HOLDS:
             return self.holding.get(name, "")
         if command == restore_checks.HAS:
             return self.has.get(name, f"cluster.id={self.id}\n")
@@ -259,7 +259,7 @@ def test_an_ensemble_that_began_and_was_given_nothing_holds_nothing(tmp_path: Pa
     """By the very command, in a folder in place of /var/lib."""
 
     def held() -> str:
-        command = restore_checks.HOLDS.replace("/var/lib", str(tmp_path))
+        command = zookeeper.HOLDS.replace("/var/lib", str(tmp_path))
         done = subprocess.run(command, shell=True, capture_output=True, text=True, check=True)
         return done.stdout.strip().rpartition("/")[2]
 
@@ -284,8 +284,9 @@ def test_every_voter_may_begin_empty_in_an_epoch_later_than_any(
     """By the very command, in a folder in place of /. A bare machine has its files staged alone."""
     asked = []
     monkeypatch.setattr(connect, "run", lambda _, name, line, *__: asked.append((name, line)) or "")
-    restore.begin(LAB)
-    (command,) = [line for name, line in asked if name == "witness1" and "initialize" in line]
+    zookeeper.begin(LAB)
+    mine = [line for name, line in asked if name == "witness1"]
+    command = " && ".join(line for line in mine if "initialize" in line or "staged" in line)
     programs = tmp_path / "bin"
     programs.mkdir()
     for name, does in (

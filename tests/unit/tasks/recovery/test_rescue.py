@@ -160,7 +160,9 @@ def choices(monkeypatch: pytest.MonkeyPatch, obstacle: int | None = None) -> lis
         ("kraft", False, [rescue.LEADS]),
     ],
 )
-def test_kafkas_tool_elects_only_what_nothing_else_would(metadata, held, then, cluster, monkeypatch):
+def test_kafkas_tool_elects_only_what_nothing_else_would(
+    metadata, held, then, cluster, monkeypatch
+):
     """On KRaft it would take the first live replica, not the chosen one."""
     done, plan = choices(monkeypatch), Election("kafka1", 9402, 9500, held)
     rescue._elect(replace(cluster, metadata=metadata), Console(file=io.StringIO()), [(HOLDS, plan)])
