@@ -154,6 +154,13 @@ class Controllers:
         response = self._change(request, schemas.ELECT_LEADERS, timeout)
         _complain_of_partitions(response, "an election", ELECTION_NOT_NEEDED)
 
+    def raise_feature(self, name: str, level: int, timeout: float) -> None:
+        """Finalize one feature at `level`. Kafka declines if a registered server lacks it."""
+        request = partial(requests.update_features, name, level)
+        response = self._change(request, schemas.UPDATE_FEATURES, timeout)
+        for outcome in (response, *response["features"]):
+            _complain(outcome, f"to raise {name}")
+
     def _active(self, deadline: float) -> str:
         address, self.state = leader.find(self._connections, self._addresses, deadline)
         return address

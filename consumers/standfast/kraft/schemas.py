@@ -136,3 +136,6 @@ ALTER_CONFIGS: Structure = {
 }  # fmt: skip
 ALTER_PARTITION_REASSIGNMENTS: Structure = {"throttle": INT32, **_ERROR, "topics": _OUTCOMES}
 ELECT_LEADERS: Structure = {"throttle": INT32, "error": INT16, "topics": _OUTCOMES}
+UPDATE_FEATURES: Structure = {
+    "throttle": INT32, **_ERROR, "features": Array({"name": TEXT, **_ERROR}),
+}  # fmt: skip

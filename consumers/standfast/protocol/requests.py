@@ -46,6 +46,7 @@ class Api(IntEnum):
     ALTER_CLIENT_QUOTAS = 49
     DESCRIBE_USER_SCRAM_CREDENTIALS = 50
     DESCRIBE_QUORUM = 55
+    UPDATE_FEATURES = 57
     FETCH_SNAPSHOT = 59
     DESCRIBE_CLUSTER = 60
     BROKER_HEARTBEAT = 63
@@ -217,6 +218,13 @@ def elect_leaders(partitions: Iterable[tuple[str, int]], unclean: bool, seconds:
         topics.setdefault(topic, []).append(pack(">i", number))
     asked = _compact_array(_compact_text(t) + _compact_array(of) + TAGS for t, of in topics.items())
     return Request(Api.ELECT_LEADERS, 2, TAGS + bytes([unclean]) + asked + _ms(seconds) + TAGS)
+
+
+def update_features(name: str, level: int, seconds: float) -> Request:
+    """Raise one feature. Kafka refuses a lower level than it has."""
+    update = _compact_text(name) + pack(">hb", level, 1) + TAGS  # 1: only an upgrade
+    content = _ms(seconds) + _compact_array([update]) + FALSE  # validate_only
+    return Request(Api.UPDATE_FEATURES, 1, TAGS + content + TAGS)
 
 
 def compact_count(of: int) -> bytes:
