@@ -653,7 +653,7 @@ def refill(
     },
 )
 def backup(_: Context, to: str = "", recipient: str = "") -> int:
-    """Back up ZooKeeper's data and the inventory into one file.
+    """Back up Kafka's metadata and the inventory into one file.
 
     The backup holds no records of the topics. It changes nothing in the cluster.
     """
@@ -671,7 +671,7 @@ def backup(_: Context, to: str = "", recipient: str = "") -> int:
     },
 )
 def restore(_: Context, file: str, yes: bool = False, without: str = "") -> int:
-    """Rebuild ZooKeeper after every voter has lost its data.
+    """Rebuild Kafka's metadata after every voter has lost its data.
 
     It needs the brokers' disks. Run it again to resume.
     """

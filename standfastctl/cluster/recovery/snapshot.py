@@ -86,13 +86,13 @@ def _ids(older: Mapping[str, Any], copies: Disks, now: float) -> dict[str, str]:
 
 
 def _own(copies: Disks, ids: Mapping[str, str]) -> Disks:
-    """Count a replica without its topic's id as empty and damaged. Kafka renames it to …-stray, so
-    as a member of the ISR it would lead with an empty log.
+    """Count a replica with another topic id as empty and damaged. Kafka renames it to …-stray, so
+    as a member of the ISR it would lead with an empty log. The start gate adds a missing id.
     """
     found = {broker: dict(mine) for broker, mine in copies.items()}
     for mine in found.values():
         for name, copy in mine.items():
-            if copy.topic_id != ids[name.rpartition("-")[0]]:
+            if copy.topic_id not in ("", ids[name.rpartition("-")[0]]):
                 mine[name] = replace(copy, epoch=-1, end=0, noted=-1, fault="another topic id")
     return found
 

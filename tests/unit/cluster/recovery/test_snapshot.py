@@ -35,11 +35,11 @@ def test_the_disks_decide_the_isr_and_the_clock_the_producer_ids():
     assert list(image.features.items()) == [("metadata.version", 30), ("group.version", 1)]
 
 
-def test_a_replica_of_a_deleted_topic_or_without_an_id_is_not_in_sync():
-    for stray in (OTHER, ""):
-        found, image = made(copy(9, 900, stray), copy(9, 900, stray), copy(), topics=KNOWN)
-        assert (image.topics["trades"].id, image.topics["trades"].partitions[0].isr) == (ID, (3,))
-        assert found.doubtful == {"trades": [0]}
+def test_a_replica_of_a_deleted_topic_is_not_in_sync():
+    found, image = made(copy(9, 900, OTHER), copy(9, 900, OTHER), copy(), topics=KNOWN)
+    assert (image.topics["trades"].id, image.topics["trades"].partitions[0].isr) == (ID, (3,))
+    assert found.doubtful == {"trades": [0]}
+    assert made(copy(4, 900, ""), copy(), copy())[1].topics["trades"].partitions[0].isr == (1,)
     assert made(copy(9, 900, OTHER), copy(), copy())[1].topics["trades"].id == ID
 
 
@@ -51,5 +51,5 @@ def test_a_topic_that_was_made_again_does_not_get_the_old_ones_retention():
 
 def test_only_the_notes_of_a_last_stand_and_no_throttles_are_kept():
     kept = {"standfast.last-stand.trades": "{}", "num.io.threads": "4"}
-    stale = {"standfast.chosen.trades-0": "1", "leader.replication.throttled.rate": "1"}
+    stale = {"standfast.rescued.trades-0": "1", "leader.replication.throttled.rate": "1"}
     assert made(copy(), broker_configs={"": kept | stale})[1].broker_configs == {"": kept}
