@@ -10,7 +10,7 @@ import pytest
 from standfast import clients
 from standfast.feed.ledger import read_ledger
 from standfastctl import connect
-from standfastctl.cluster.files.layout import SNAPSHOTS, TRANSACTIONS
+from standfastctl.cluster.files.layout import METADATA, SNAPSHOTS, TRANSACTIONS
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
@@ -26,10 +26,12 @@ from tests.lab.conftest import Figure, everywhere, inventory_with
 from tests.servers.security.conftest import sent
 
 pytestmark = pytest.mark.drill
-DESTROY = sh(
-    "systemctl kill -s KILL zookeeper", "systemctl stop zookeeper",
-    f"rm -r {SNAPSHOTS} {TRANSACTIONS}",
-)  # fmt: skip
+DATA = {"zookeeper": f"{SNAPSHOTS} {TRANSACTIONS}", "kraft": METADATA}
+# When a restore has read the disks, and when it has begun to write to the voters.
+STAGES = {
+    "zookeeper": ("their disks are read", "with an empty tree"),
+    "kraft": ("their disks are read", "and get a snapshot"),
+}
 
 
 @pytest.fixture
@@ -44,7 +46,9 @@ def whole(ground: Ground) -> Iterator[Ground]:
 
 def destroy(cluster: Cluster) -> None:
     """Every voter at once: the brokers go on without, for as long as nobody has to be elected."""
-    everywhere(cluster.voters, lambda name: connect.run(cluster, name, DESTROY, 60))
+    unit, data = cluster.quorum.unit, DATA[cluster.metadata]
+    command = sh(f"systemctl kill -s KILL {unit}", f"systemctl stop {unit}", f"rm -r {data}")
+    everywhere(cluster.voters, lambda name: connect.run(cluster, name, command, 60))
 
 
 def went_well(done: Done) -> Done:
@@ -60,7 +64,7 @@ def test_what_came_after_the_backup_is_there_as_well(
     went_well(fab(cluster.path, "backup", f"--to={file}"))
     refused = fab(cluster.path, "restore", file)
     assert refused.code == 1
-    assert "ZooKeeper serves" in refused.text
+    assert f"{cluster.quorum.title} serves" in refused.text
     connect.run(cluster, next(iter(cluster.hosts)), "systemctl restart kafka.service", 120)
     whole.stream.whole(elect=True)
     with topic(cluster, "later", 3) as later:
@@ -78,7 +82,7 @@ def test_what_came_after_the_backup_is_there_as_well(
 def test_without_a_backup_the_disks_say_all_that_matters(whole: Ground, cluster: Cluster) -> None:
     """Interrupted on its way, and run again."""
     destroy(cluster)
-    for word in ("their disks are read", "with an empty tree"):
+    for word in STAGES[cluster.metadata]:
         with Running(cluster.path, "restore", "none") as running:
             running.says(word, 120)
             running.kill()

@@ -91,7 +91,8 @@ def test_after_a_restore_a_stale_replica_does_not_lead_and_a_new_topic_is_kept(
     old = Application("old", writes=("trades",), creates=("old.*",), password_file=secret)
     cluster = replace(kraft.cluster(1, 2, tmp_path / "authority"), applications={"old": old})
     monkeypatch.setenv(clients.IDENTITY, str(authority.operator(cluster)))
-    monkeypatch.setattr(store.ensemble, "serving", lambda _: None)
+    addresses = list(cluster.controllers.values())
+    monkeypatch.setattr(store.ensemble, "serving", lambda _: addresses)
 
     def create(name, replicas, **settings):
         config = {"min.insync.replicas": "1", **settings}
@@ -102,7 +103,6 @@ def test_after_a_restore_a_stale_replica_does_not_lead_and_a_new_topic_is_kept(
     def trades(image):
         return image.topics["trades"].partitions[0]
 
-    addresses = list(cluster.controllers.values())
     with kraft.Servers(tmp_path) as servers, Controllers(addresses) as controllers:
         servers.start(cluster)
         create("trades", [1, 2])

@@ -22,15 +22,16 @@ from standfast.on_disk.seed import SEED
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import CONTROLLER, DATA, KAFKA, META, METADATA, SETS
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.recovery import snapshot as pure
 from standfastctl.cluster.recovery.access import access_records
-from standfastctl.cluster.recovery.snapshot import VERSION, Snapshot, restored, topic_configs
+from standfastctl.cluster.recovery.snapshot import VERSION, Snapshot
 from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.cluster.words import listed
 from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks.backup import voters
 from standfastctl.tasks.recovery import ensemble
 
-__all__ = ["restored", "topic_configs"]
+restored, topic_configs = pure.restored, pure.topic_configs
 
 ANSWER = 30.0  # seconds for the active controller to send all metadata
 READ = 300.0  # seconds for a host to read its copy of the metadata log
@@ -50,8 +51,7 @@ NOTHING = {"epoch": 0, "offset": 0, "features": {VERSION: 30, **FEATURES}}
 
 
 def read(cluster: Cluster) -> dict[str, Any]:
-    ensemble.serving(cluster)  # its error has the next step
-    with Controllers(list(cluster.controllers.values()), Summary()) as controllers:
+    with Controllers(ensemble.serving(cluster), Summary()) as controllers:
         found = controllers.image(ANSWER)
     assert isinstance(found, Summary)
     if not found.topics:

@@ -25,8 +25,9 @@ from standfastctl.cluster.files.layout import (
     ZOOKEEPER,
 )
 from standfastctl.cluster.model import Cluster, Stage
+from standfastctl.cluster.recovery import tree as pure
 from standfastctl.cluster.recovery.access import with_access
-from standfastctl.cluster.recovery.tree import CLUSTER, TOPICS, Tree, restored, topic_configs
+from standfastctl.cluster.recovery.tree import CLUSTER, TOPICS, Tree
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.security.identities import subject
 from standfastctl.cluster.words import listed
@@ -34,7 +35,7 @@ from standfastctl.errors import RefusedError
 from standfastctl.tasks.backup import tree, voters
 from standfastctl.tasks.recovery import ensemble
 
-__all__ = ["restored", "topic_configs"]
+restored, topic_configs = pure.restored, pure.topic_configs
 
 # An ensemble that started and was never written to has only the empty snapshot.0.
 HOLDS = sh(

@@ -79,7 +79,7 @@ class Machines:
 @pytest.fixture
 def machines(monkeypatch, tmp_path):
     def none(_):
-        raise ensemble.NoQuorum.__new__(ensemble.NoQuorum)
+        raise ensemble.NoQuorum([], "KRaft")
 
     found = Machines(tmp_path)
     monkeypatch.setattr("os.fsync", lambda _: None)
