@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from standfast.kraft import notes
 from standfast.kraft.controllers import Controllers
 from standfast.kraft.image import CLUSTER
 from standfast.metrics.text import parsed
@@ -25,7 +26,7 @@ from standfastctl.cluster.files.templating import as_yaml
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.monitoring import agent
-from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.seen import LastStand, Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.queries.ask import request
 from tests.servers import kraft
@@ -70,13 +71,16 @@ def it(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Running]:
 def test_a_healthy_cluster_has_no_finding_and_a_note_is_no_override(it: Running) -> None:
     cluster = it.cluster
     with Controllers(list(cluster.controllers.values())) as controllers:
-        controllers.alter_configs({CLUSTER: {"standfast.test": "1"}}, PATIENCE)
+        controllers.alter_configs(
+            {CLUSTER: {f"{notes.LOWERED}t": notes.lowered(1, 5.0, {})}}, PATIENCE
+        )
     until(lambda: health.ensemble(cluster, it.seen().voters))
     seen = it.seen()
     assert health.registered(cluster, seen.registry) == []
     assert [f for n, of in seen.voters.items() for f in health.membership(cluster, n, of)] == []
     (leader,) = health.leading(seen.voters)
     assert seen.registry.controller == cluster.controller_ids[leader]
+    assert seen.registry.last_stand == LastStand(1, 5.0, ("t",))
     assert seen.registry.cluster_id == it.servers.cluster_id
     assert (seen.overrides["kafka1"].complaint, seen.overrides["kafka1"].settings) == ("", {})
     for at in (every := list(cluster.controllers.values())):

@@ -37,7 +37,7 @@ from standfast.probe.machine_figures import Machine
 from standfast.probe.restarts import Rounds
 from standfast.probe.stuck_copies import Fetching
 from standfast.probe.turns import Turns
-from standfast.probe.unregistered import Unregistered
+from standfast.probe.unregistered import Unregistered, admitted
 from standfast.servers import local, questions, voters
 from standfast.supervision import Stop, Watchdog, alarm, notify, over, say
 
@@ -231,15 +231,22 @@ def watch(
 def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
     """Return the threads that look after the servers beyond a hang."""
     brokers = [one for one in watches if one.server.broker_id is not None]
-    found: list[Turns] = [Fetching(one.server, one.ready) for one in brokers]
-    certificates = Certificates(host.servers.get("kafka"))
-    if host.metadata == "kraft":
-        image = Controllers(host.controllers).image
-        found += [Unregistered(one.server, one.running, image) for one in brokers]
-        quorum = Controllers(host.controllers).quorum  # each thread has its own connections
-        found += [Committed(one.server, one.ready, quorum) for one in watches if one.server.named]
-        certificates = Certificates(None, unchanging=list(host.servers.values()))
-    return [*found, certificates] if identity() else found
+    if host.metadata == "zookeeper":
+        found: list[Turns] = [Fetching(one.server, one.ready) for one in brokers]
+        return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
+    # A client serves one thread.
+    client = partial(Controllers, host.controllers)
+    found = [
+        Committed(one.server, one.ready, client().quorum) for one in watches if one.server.named
+    ]
+    for one in brokers:
+        found += [
+            Unregistered(one.server, one.running, client().image),
+            Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
+        ]
+    return (
+        [*found, Certificates(None, unchanging=[*host.servers.values()])] if identity() else found
+    )
 
 
 def _serves(server: Server, address: str, timeout: float) -> bool:

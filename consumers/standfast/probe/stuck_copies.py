@@ -82,11 +82,14 @@ class Fetching(Turns):
         ready: Callable[[], Process | None],
         ask: Callable[[str, float], Mapping[str, Partition]] = questions.kafka_partitions,
         end: Callable[[Process], str] = process.end,
+        admitted: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`ready`: the broker's process, where it is active and has served."""
+        """`ready`: the broker's process, where it is active and has served. `admitted`: whether
+        the quorum would let it join an ISR.
+        """
         super().__init__("fetching", EVERY)
         self._server, self._ready, self._ask, self._end = server, ready, ask, end
-        self._copies = Copies()
+        self._admitted, self._copies = admitted, Copies()
         self._of: Process | None = None
         self._saying = Sparing(ONCE)
 
@@ -99,6 +102,9 @@ class Fetching(Turns):
         names = self._behind()
         still = self._copies.still(names, sizes(self._server.directories, names), now)
         if not still:
+            return
+        if not self._admitted():  # then even a replica that has caught up stays outside
+            self._copies = Copies()
             return
         what = f"{len(still)} copies of {self._server.unit} stand still ({', '.join(still[:3])})"
         if self._saying.now("end", "ended"):

@@ -28,6 +28,16 @@ ANSWER = 3.0  # seconds for one answer
 SERVED, STARTING = 4.0, 300.0
 
 
+def admitted(broker: Server, image: Callable[[float], Image]) -> bool:
+    """Whether there is an active controller in reach, and it has not fenced the broker."""
+    try:
+        return any(
+            n == broker.broker_id and not of.fenced for n, of in image(ANSWER).brokers.items()
+        )
+    except OSError:
+        return False
+
+
 class Unregistered(Turns):
     """Checks that the broker is registered. `running` returns its process while the unit is
     active, and whether that has served; `image` reads the metadata within so many seconds.

@@ -9,18 +9,24 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
+from standfast.kraft import notes
 from standfast.kraft.controllers import Controllers, QuorumState, configured, describe
 from standfast.servers import questions
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
+    from standfast.kraft.image import Image
     from standfast.servers.ask_kafka import Answer
 
 TITLE, REQUEST, BROKERS_CONTROL = "KRaft", "DescribeQuorum", False
 LAG = 5.0  # seconds that a follower may be behind; it fetches at least once a second
 VOTERS = "controller.quorum.voters"
 LISTENER = "SSL"  # the brokers' listener for Standfast's own clients
+
+# The last image of each quorum, to read on from: a roll asks every second, and a day's log takes
+# most of a second to read.
+_images: dict[tuple[str, ...], Image] = {}
 
 
 def trouble(node: int, own: QuorumState, states: Collection[QuorumState]) -> str:
@@ -98,8 +104,8 @@ def together(answers: Mapping[str, Answer]) -> Mapping[str, Answer]:
 
 def registry(informed: Sequence[str], every: Sequence[str], timeout: float) -> Answer:
     """Asks `every` controller: a majority confirms the leader, and a silent one delays nothing."""
-    with Controllers(every) as controllers:
-        image = controllers.image(timeout)
+    with Controllers(every, _images.get(tuple(every))) as controllers:
+        image = _images[tuple(every)] = controllers.image(timeout)
     return {
         "brokers": {
             str(number): of.endpoints.get(LISTENER) or next(iter(of.endpoints.values()), "")
@@ -109,6 +115,6 @@ def registry(informed: Sequence[str], every: Sequence[str], timeout: float) -> A
         "fenced": sorted(number for number, of in image.brokers.items() if of.fenced),
         "cluster_id": image.cluster_id,
         "controller": controllers.state.leader,
-        "last_stand": None,
+        "last_stand": notes.last_stand(image.notes),
         "features": image.features,
     }

@@ -24,6 +24,24 @@ SETS = {name: verify_base.sets(name) for name in LAB.voters}
 ASKED = asked(LAB.hosts["kafka1"], SETS["kafka1"])
 
 
+def test_a_controller_has_data_only_with_a_record(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(look, "CONTROLLER", tmp_path)
+    bare = {"myid": "", "voter_data": False, "voter_cluster_id": "", "left_out": False}
+    assert look.voter(["kafka-controller"]) == bare
+    (log := tmp_path / "data/__cluster_metadata-0").mkdir(parents=True)
+    (tmp_path / "data/meta.properties").write_text("cluster.id=abc\nnode.id=1004\n")
+    (log / f"{0:020}-{0:010}.checkpoint").write_text("what formatting writes")
+    (log / f"{0:020}.log").touch()
+    assert look.voter([]) == bare | {"myid": "4", "voter_cluster_id": "abc"}
+    assert look.voter(["zookeeper"])["voter_cluster_id"] == "abc"
+    for name in (f"{0:020}.log", f"{70:020}-{1:010}.checkpoint"):
+        (log / name).write_text("records")
+        assert look.voter(["kafka-controller"])["voter_data"]
+        (log / name).unlink()
+
+
 def systemctl(folder: Path, script: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """A systemctl that is this shell script."""
     (folder / "systemctl").write_text(f"#!/bin/sh\n{script}\n")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from standfast.on_disk import layout as on_hosts
 from standfastctl.cluster.files import layout
-from standfastctl.cluster.model import Security
+from standfastctl.cluster.model import CONTROLLER_IDS, Security
 from standfastctl.cluster.settings.values import producer_settings
 from standfastctl.queries import look, shown
 from standfastctl.tasks.maintenance import needs
@@ -39,4 +39,5 @@ def test_a_look_at_a_machine_reads_what_lies_there() -> None:
     assert {str(at) for at in (look.SETS, look.JOURNAL, look.LAST_STAND, look.ALERTS)} == wanted
     assert str(look.IDENTITIES) == layout.IDENTITIES
     assert (look.REPLACEMENT, str(look.ZOOKEEPER)) == (layout.REPLACEMENT, layout.ZOOKEEPER)
+    assert (str(look.CONTROLLER), look.CONTROLLER_IDS) == (layout.CONTROLLER, CONTROLLER_IDS)
     assert look.ENSEMBLE.startswith(f"{layout.NARROWED}/")

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import ssl
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,9 +16,11 @@ from standfast.on_disk import metadata_log
 from standfast.probe import certificates, probe
 from standfast.probe.committed import Committed
 from standfast.probe.decide import Process
-from standfast.probe.unregistered import SERVED, STARTING, Unregistered
+from standfast.probe.stuck_copies import STILL, Fetching
+from standfast.probe.unregistered import SERVED, STARTING, Unregistered, admitted
 from standfast.servers import ask_kraft
 from standfast.servers.local import Host, Server
+from standfast.servers.questions import Partition
 from standfastctl.cluster.security.identities import operator
 from standfastctl.connect import authority
 from tests.unit.inventory_base import loaded
@@ -104,6 +107,23 @@ def test_the_wait_begins_anew_after_a_time_without_quorum() -> None:
     world.at(1)
     world.brokers = {}
     assert world.at(STARTING) == []
+
+
+@pytest.mark.parametrize(
+    ("brokers", "killed"),
+    [({1: Broker({}, 5, False)}, [FIRST]), ({1: Broker({}, 5, True)}, []), (None, [])],
+    ids=["unfenced", "fenced", "cut off from the quorum"],
+)
+def test_replicas_that_the_quorum_keeps_out_of_the_isr_are_no_dead_fetcher(
+    brokers: dict[int, Broker] | None, killed: list[Process]
+) -> None:
+    world, broker = World(brokers), replace(BROKER, peers=("b:1",))
+    told = {"a-0": Partition(2, (1, 2), (2,))}
+    check = partial(admitted, broker, world.image)
+    fetching = Fetching(broker, lambda: FIRST, lambda *_: told, world.end, check)
+    for now in (0, 1, 1 + STILL):
+        fetching.turn(now)
+    assert world.killed == killed
 
 
 def test_only_a_kraft_host_has_these_checks(tmp_path: Path) -> None:
