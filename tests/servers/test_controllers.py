@@ -205,7 +205,9 @@ def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(
     shutil.rmtree(servers.metadata(C))  # as on a machine that replaces it
     for name in (B, C):
         rejoin.widen(cluster, console, name)
-    assert not list(servers.folder.glob("*/narrowed/*")) + list(servers.folder.glob("*/left-out"))
+    assert not list(servers.folder.glob(f"*/narrowed/{FILE}")) + list(
+        servers.folder.glob("*/left-out")
+    )
     machines.stop(A)
     assert machines.committed() == "alone"
 

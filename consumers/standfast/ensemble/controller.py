@@ -102,13 +102,10 @@ class Controller:
         if log.end and not identity:
             fault = f"{self._data}/meta.properties is missing or damaged"
         begins = self._best(log) if log.end and not fault else log
-        logged, checksum, changes = -1, None, list[str]()
-        for path, batch in metadata_log.every_batch(data / FOLDER):
-            logged = batch.last
-            if at is not None and batch.base <= at <= batch.last:
-                checksum = batch.crc
-            if after is not None and batch.last > after:
-                changes += _changes(path, batch)
+        record, changes = self._places.record(), list[str]()
+        if after is not None and not (record and record.zxid == after):  # else: its own history
+            later = metadata_log.batches_from(data / FOLDER, after + 1)
+            changes = [change for path, batch in later for change in _changes(path, batch)]
         return {
             "mode": mode,
             "members": sorted(members),
@@ -116,8 +113,8 @@ class Controller:
             "fault": fault,
             "epoch": log.epoch if log.end else -1,
             "zxid": log.end - 1,
-            "logged": logged,
-            "at": checksum,
+            "logged": log.end - 1,
+            "at": None if at is None else _checksum(data / FOLDER, at),
             "changes": changes,
             "cluster": identity.cluster if identity else "",
             "begins": [begins.epoch, begins.end - 1],
@@ -193,6 +190,11 @@ def _listed(voters: str) -> dict[int, str]:
 
 def _ahead(copy: Log, own: Log) -> Log:
     return copy if not copy.fault and (copy.epoch, copy.end) > (own.epoch, own.end) else own
+
+
+def _checksum(folder: Path, offset: int) -> int | None:
+    _, batch = next(metadata_log.batches_from(folder, offset), (None, None))
+    return batch.crc if batch and batch.base <= offset else None
 
 
 def _changes(segment: Path, batch: Batch) -> list[str]:

@@ -16,7 +16,17 @@ from typing import TYPE_CHECKING
 from standfast import textfile
 from standfast.on_disk import small_files
 from standfast.on_disk.aside import put_aside
-from standfast.on_disk.segments import CHECKED_FROM, Batch, Damaged, batches, segments
+from standfast.on_disk.segments import (
+    CHECKED_FROM,
+    HEADER,
+    LEAST,
+    LENGTH_AT,
+    MAGIC,
+    Batch,
+    Damaged,
+    batches,
+    segments,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -63,9 +73,10 @@ def read(folder: Path) -> Log:
             fetched = last and int(path.stem) == covered and not path.stat().st_size
             if int(path.stem) != end and not fetched:
                 raise Damaged(0, f"the segment before it ends at offset {end}")
-            for batch in batches(path, acknowledged=held if last else None):
-                if batch.base != end:
-                    raise Damaged(batch.position, f"offset {batch.base} follows {end - 1}")
+            position, epoch, end = _skim(path, epoch)
+            for batch in batches(path, position=position, acknowledged=held if last else None):
+                if batch.base != end or batch.epoch < epoch:
+                    raise Damaged(batch.position, f"the batch after offset {end - 1} does not fit")
                 epoch, end = batch.epoch, batch.last + 1
         except (Damaged, OSError) as error:
             return Log(epoch, end, f"{path}: {getattr(error, 'strerror', error)}")
@@ -93,11 +104,14 @@ def of_voter(data: Path) -> Log:
     return log
 
 
-def every_batch(folder: Path) -> Iterator[tuple[Path, Batch]]:
-    """Yield each batch with its segment, up to the first damage."""
+def batches_from(folder: Path, offset: int) -> Iterator[tuple[Path, Batch]]:
+    """Yield each batch with its segment, from the one that holds `offset` to the first damage."""
+    found = segments(folder)
+    first = max((n for n, path in enumerate(found) if int(path.stem) <= offset), default=0)
     with suppress(Damaged, OSError):
-        for path in segments(folder):
-            yield from ((path, batch) for batch in batches(path))
+        for path in found[first:]:
+            position = _skim(path, 0, offset)[0]
+            yield from ((path, batch) for batch in batches(path, position=position))
 
 
 def vote(folder: Path) -> int | None:
@@ -159,6 +173,27 @@ def new_epoch(after: int, now: float) -> int:
     any that the lost voters reached, and follows the clock, so that no other new history has it.
     """
     return max(after + JUMP, int(now) - CLOCK_ZERO)
+
+
+def _skim(segment: Path, epoch: int, until: int = 2**63) -> tuple[int, int, int]:
+    """Pass a segment's sound batches below the offset `until`, and return the position, epoch and
+    offset behind them. Three times as fast as `batches`: a log gets a batch every second for days.
+    """
+    from google_crc32c import value as crc32c
+
+    content, unpack = segment.read_bytes(), HEADER.unpack_from
+    position, end, last = 0, int(segment.stem), len(content) - LEAST
+    while position <= last:
+        base, length, leader, magic, crc, _, delta = unpack(content, position)
+        after = position + LENGTH_AT + length
+        if base != end or leader < epoch or magic != MAGIC or base + delta >= until:
+            break
+        if not position + LEAST <= after <= last + LEAST:
+            break
+        if crc32c(content[position + CHECKED_FROM : after]) != crc:
+            break
+        position, epoch, end = after, leader, base + delta + 1
+    return position, epoch, end
 
 
 def _snapshots(folder: Path) -> dict[Path, tuple[int, int]]:
