@@ -18,7 +18,7 @@ ARCHIVE = re.compile(rf"{PROGRAMS}/kafka/(\d[\w.-]*)-\w+/")
 @dataclass(frozen=True)
 class Kafka:
     """A broker's Kafka ("3.9.2"; "" where its files do not say), and the protocol that it speaks
-    with the others ("3.8").
+    with the others ("3.8"; "" with KRaft).
     """
 
     version: str
@@ -39,4 +39,7 @@ def kafka(of: Mapping[str, str]) -> Kafka | None:
         return None
     found = ARCHIVE.search(of.get("kafka.service", ""))
     version = found[1] if found else ""
-    return Kafka(version, properties(of[SERVER]).get(PROTOCOL) or newest(version))
+    settings = properties(of[SERVER])
+    if "process.roles" in settings:
+        return Kafka(version, "")
+    return Kafka(version, settings.get(PROTOCOL) or newest(version))

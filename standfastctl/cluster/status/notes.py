@@ -8,7 +8,7 @@ from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.maintenance.needs import aside
 from standfastctl.cluster.model import AIDES, UNITS, Cluster, Stage
 from standfastctl.cluster.observed.seen import AlarmSeen, Snapshot
-from standfastctl.cluster.plan import upgrade
+from standfastctl.cluster.plan import metadata_version, upgrade
 from standfastctl.cluster.reassignment.throttle import forgotten
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.protocol import PROTOCOL
@@ -47,6 +47,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *limits(cluster, seen),
         *put_aside(seen),
         *upgraded(seen),
+        *metadata_pinned(cluster, seen),
         *securing(seen),
         *changes(
             seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
@@ -171,6 +172,13 @@ def upgraded(seen: Snapshot) -> list[Cause]:
         "standfastctl roll"
     )
     return [Cause(what, do, "full")]
+
+
+def metadata_pinned(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Likewise with KRaft, if the inventory names a metadata version."""
+    found = metadata_version.stands(cluster, seen) if cluster.controller.metadata_version else []
+    do = f"when all is well, with the new {metadata_version.KEY}: standfastctl deploy, then roll"
+    return [Cause(what, do, "full") for what in found]
 
 
 def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:

@@ -27,6 +27,7 @@ from standfastctl.errors import ending
 from standfastctl.queries import ask
 from standfastctl.tasks import agreed, rendered
 from standfastctl.tasks.lock import Held, Lock
+from standfastctl.tasks.roll.finalize import finalize
 from standfastctl.tasks.roll.journal import Journal, durations
 from standfastctl.tasks.roll.prune import old
 from standfastctl.tasks.roll.screen import View, names, names_of, since
@@ -43,7 +44,9 @@ def main(only: str, yes: bool, wait: int) -> int:
         connect.die(f"roll: --wait must be at least 1 second, is {wait}", code=2)
     sets = rendered(cluster)
     with ending("roll", Roll.again), Lock(cluster, cluster.present, "a roll") as lock:
-        return Roll(cluster, sets, chosen, wait, lock).run(yes)
+        roll = Roll(cluster, sets, chosen, wait, lock)
+        code = roll.run(yes)
+        return code if code or only else finalize(cluster, roll.last, yes, roll.journal)
 
 
 def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
