@@ -17,6 +17,7 @@ from tests.unit import verify_base
 
 def test_the_hosts_own_programs_look_where_the_controller_puts_it() -> None:
     theirs = {name: str(at) for name, at in vars(on_hosts).items() if name.isupper()}
+    assert theirs.pop("CONTROLLER_IDS") == str(CONTROLLER_IDS)
     assert theirs == {name: getattr(layout, name) for name in theirs}
 
 
