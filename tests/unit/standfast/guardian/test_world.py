@@ -1,6 +1,7 @@
 """Three to five guardians through whatever happens: deaths, returns, late looks, lost answers.
 
-They are the real ones, with a ZooKeeper in memory and a clock that the test turns.
+They are the real ones, with a quorum in memory and a clock that the test turns. KRaft has no
+versions to refuse a stale write by, so there a write may also arrive any time later.
 """
 
 from __future__ import annotations
@@ -12,14 +13,20 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from standfast.guardian import guardian
 from standfast.guardian.decide import ALONE
 from standfast.guardian.guardian import Config, Guardian
+from standfast.kraft import notes
+from standfast.kraft.image import TOPIC
+from standfast.quorum import kraft
 from standfast.quorum.interface import Action, Unknown
-from standfast.quorum.registry import RECORD, Registry
+from standfast.quorum.registry import RECORD
+from standfast.quorum.zookeeper import ZooKeeperQuorum
+from tests.unit.controllers_base import Controller
 from tests.unit.zookeeper_base import Client, Tree
 
 WAS = {"a": {"min.insync.replicas": "2"}, "b": {"retention.ms": "7"}}
@@ -27,6 +34,90 @@ SAVED = {name: {key: own.get(key) for key in ALONE} for name, own in WAS.items()
 SESSION = 6.0  # seconds until a dead broker's registration goes
 STARTING = 60.0  # the promised time
 STEP = 0.5
+
+
+class ZooKeeper:
+    """The world's metadata in ZooKeeper."""
+
+    def __init__(self) -> None:
+        self.tree = Tree()
+
+    def quorum(self) -> Any:
+        made = ZooKeeperQuorum([], 0.0)
+        made._client = Client(self.tree)
+        return made
+
+    def create(self, topic: str, replicas: Sequence[int], own: dict[str, str]) -> None:
+        self.tree.put(f"/brokers/topics/{topic}", {"partitions": {"0": replicas}})
+        self.tree.put(f"/config/topics/{topic}", {"version": 1, "config": own})
+        self.in_sync(topic, replicas)
+
+    def set(self, topic: str, key: str, value: str) -> None:
+        own = {**self.own(topic), key: value}
+        self.tree.put(f"/config/topics/{topic}", {"version": 1, "config": own})
+
+    def register(self, number: int) -> None:
+        self.tree.put(f"/brokers/ids/{number}", {})
+
+    def expire(self, number: int) -> None:
+        del self.tree.nodes[f"/brokers/ids/{number}"]
+
+    def in_sync(self, topic: str, ids: Sequence[int]) -> None:
+        self.tree.put(f"/brokers/topics/{topic}/partitions/0/state", {"leader": ids[0], "isr": ids})
+
+    def isr(self, topic: str) -> list[int]:
+        return list(self.tree[f"/brokers/topics/{topic}/partitions/0/state"]["isr"])
+
+    def own(self, topic: str) -> dict[str, str]:
+        return dict(self.tree[f"/config/topics/{topic}"]["config"])
+
+    def record(self) -> Any:
+        return self.tree[RECORD]
+
+    def arrive(self, _: int) -> None:
+        """A transaction that arrives late is refused by its versions."""
+
+
+class KRaft:
+    """The same in KRaft's metadata log. `held` has the writes that are still on their way."""
+
+    def __init__(self) -> None:
+        self.kafka, self.held = Controller(brokers=()), list[Any]()
+        self.create, self.register = self.kafka.create, self.kafka.start
+        self.delays, self.kafka.alter_configs = False, self._alter
+
+    def quorum(self) -> Any:
+        with patch.multiple(kraft, Controllers=lambda *_: self.kafka, HOME=Path("/nowhere")):
+            return kraft.KRaftQuorum([])
+
+    def set(self, topic: str, key: str, value: str) -> None:
+        self.kafka.configure({(TOPIC, topic): {key: value}})
+
+    def expire(self, number: int) -> None:
+        self.kafka.write("FenceBroker", broker=number)
+
+    def in_sync(self, topic: str, ids: Sequence[int]) -> None:
+        self.kafka.change(topic, isr=ids, leader=ids[0])
+
+    def isr(self, topic: str) -> list[int]:
+        return list(self.kafka.partition(topic).isr)
+
+    def own(self, topic: str) -> dict[str, str]:
+        return dict(self.kafka.now.topics[topic].config)
+
+    def record(self) -> Any:
+        return notes.last_stand(self.kafka.now.notes)
+
+    def _alter(self, changes: Any, _: float) -> None:
+        if self.delays:
+            self.delays = False
+            self.held.append(changes)
+            raise TimeoutError
+        self.kafka.configure(changes)
+
+    def arrive(self, which: int) -> None:
+        if self.held:
+            self.kafka.configure(self.held.pop(which % len(self.held)))
 
 
 class Host:
@@ -41,10 +132,9 @@ class Host:
         """The guardian's process begins anew."""
         nowhere = Path("/nowhere")
         config = Config(self.number, dict.fromkeys(self.world.hosts, ""), 2, True, *[nowhere] * 4)
-        it: Any = Guardian(config, Registry(Client(self.world.tree)))  # type: ignore[arg-type]
+        it: Any = Guardian(config, self.world.store.quorum())
         it._ask = lambda brokers: brokers.intersection(self.world.on)
         it._show = it._log.take = lambda *_: None
-        it.quorum.elect = lambda: None
         apply = it.quorum.apply
         it.quorum.apply = lambda action: self.world.applies(self, action, apply)
         self.guardian: Guardian = it
@@ -53,11 +143,11 @@ class Host:
 class World:
     """Some hosts with two topics: one has its copies on the first three, one on the last three."""
 
-    def __init__(self, count: int) -> None:
+    def __init__(self, count: int, store: ZooKeeper | KRaft) -> None:
         self.hosts = tuple(range(1, count + 1))
         self.copies = {"a": self.hosts[:3], "b": self.hosts[-3:]}
         self.now = 1000.0
-        self.tree = Tree()
+        self.store, self.in_sync, self.isr, self.own = store, store.in_sync, store.isr, store.own
         self.on: dict[int, Host] = {}
         self.dead: dict[int, float] = {}  # until when they are registered
         self.meanwhile: list[tuple[str, Any]] = []  # what happens before the next change is made
@@ -65,21 +155,10 @@ class World:
         self.lost = False  # the answer to the next change
         self.was = {name: dict(own) for name, own in WAS.items()}
         for name, own in WAS.items():
-            self.tree.put(f"/brokers/topics/{name}", {"partitions": {"0": self.copies[name]}})
-            self.tree.put(f"/config/topics/{name}", {"version": 1, "config": own})
-            self.in_sync(name, self.copies[name])
+            store.create(name, self.copies[name], own)
         for number in self.hosts:
             self.boot(number)
         self.turns(1)
-
-    def in_sync(self, topic: str, ids: Sequence[int]) -> None:
-        self.tree.put(f"/brokers/topics/{topic}/partitions/0/state", {"leader": ids[0], "isr": ids})
-
-    def isr(self, topic: str) -> list[int]:
-        return list(self.tree[f"/brokers/topics/{topic}/partitions/0/state"]["isr"])
-
-    def own(self, topic: str) -> dict[str, str]:
-        return dict(self.tree[f"/config/topics/{topic}"]["config"])
 
     # --- what happens ---
 
@@ -95,7 +174,7 @@ class World:
     def boot(self, number: int) -> None:
         if number not in self.on:
             self.dead.pop(number, None)
-            self.tree.put(f"/brokers/ids/{number}", {})
+            self.store.register(number)
             self.on[number] = Host(self, number)
 
     def restart(self, number: int) -> None:
@@ -124,9 +203,16 @@ class World:
 
     def edit(self, topic: str) -> None:
         """Somebody changes another setting."""
-        own = {**self.own(topic), "retention.ms": str(self.now)}
-        self.was[topic]["retention.ms"] = own["retention.ms"]
-        self.tree.put(f"/config/topics/{topic}", {"version": 1, "config": own})
+        self.was[topic]["retention.ms"] = str(self.now)
+        self.store.set(topic, "retention.ms", str(self.now))
+
+    def delay(self, _: int) -> None:
+        """The next change times out, and is still on its way."""
+        self.store.delays = True
+
+    def arrive(self, which: int) -> None:
+        self.store.arrive(which)
+        self.noted()
 
     def late(self, happens: tuple[str, Any]) -> None:
         """The next change is made 1.5 s after its look, and this happens before."""
@@ -140,7 +226,8 @@ class World:
         for _ in range(count):
             self.now += step
             for number in [n for n, until in self.dead.items() if until <= self.now]:
-                del self.dead[number], self.tree.nodes[f"/brokers/ids/{number}"]
+                del self.dead[number]
+                self.store.expire(number)
                 for topic in WAS if self.on else ():
                     left = [n for n in self.isr(topic) if n in self.on]
                     self.in_sync(topic, left or self.isr(topic))
@@ -151,7 +238,7 @@ class World:
                 self.noted()
 
     def applies(self, host: Host, action: Action, apply: Any) -> None:
-        record = self.tree[RECORD] or {"topics": ()}
+        record = self.store.record() or {"topics": ()}
         for name in action.topics.keys() - set(record["topics"]) if action.do == "lower" else ():
             for last in map(self.on.__getitem__, self.living(name)):
                 waited = self.now - last.since >= STARTING
@@ -171,7 +258,7 @@ class World:
 
     def noted(self) -> None:
         """At any instant: a topic is as it was, or lowered and noted as it was."""
-        record = self.tree[RECORD]
+        record = self.store.record()
         for name, was in self.was.items():
             if self.own(name) != was:
                 assert self.own(name) == {**was, **ALONE}
@@ -180,18 +267,19 @@ class World:
 
 
 @contextmanager
-def world(count: int) -> Iterator[World]:
+def world(count: int, store: type[ZooKeeper | KRaft]) -> Iterator[World]:
     clock = SimpleNamespace(now=lambda: 0.0)
     clock.monotonic = clock.time = lambda: clock.now()
     with patch.object(guardian, "time", clock):
         it = World.__new__(World)
         clock.now = lambda: it.now
-        it.__init__(count)  # type: ignore[misc]
+        it.__init__(count, store())  # type: ignore[misc]
         yield it
 
 
 ON_TOPICS = st.tuples(st.sampled_from(["catch_up", "catch_up", "edit"]), st.sampled_from(list(WAS)))
 TURNS = st.tuples(st.just("turns"), st.sampled_from([1, 3, 16]))
+ON_THE_WAY = st.tuples(st.sampled_from(["delay", "arrive"]), st.integers(0, 1))
 
 
 def stories(count: int) -> st.SearchStrategy[tuple[int, list[tuple[str, Any]]]]:
@@ -201,17 +289,47 @@ def stories(count: int) -> st.SearchStrategy[tuple[int, list[tuple[str, Any]]]]:
         st.integers(1, count),
     )
     late = st.tuples(st.just("late"), st.one_of(on_hosts, ON_TOPICS, st.just(("turns", 1))))
-    happens = st.one_of(on_hosts, ON_TOPICS, TURNS, TURNS, late)
+    happens = st.one_of(on_hosts, ON_TOPICS, TURNS, TURNS, late, ON_THE_WAY)
     return st.tuples(st.just(count), st.lists(happens, max_size=16))
 
 
 @settings(deadline=None, derandomize=True, max_examples=120)
 @given(st.integers(3, 5).flatmap(stories))
 def test_whatever_happens_ends_well(story: tuple[int, list[tuple[str, Any]]]) -> None:
-    count, happens = story
-    with world(count) as it:
+    for store in (ZooKeeper, KRaft):
+        ends_well(store, *story)
+
+
+STAND = [("left", 1), ("turns", 16)]
+BACK = [("boot", 2), ("boot", 3), ("catch_up", "a"), ("catch_up", "b"), ("turns", 1)]
+
+
+@pytest.mark.parametrize("first", range(8))
+def test_on_kraft_a_late_lowering_and_a_late_restoring_may_arrive_at_any_stage(first: int) -> None:
+    """One of each is on its way, from different guardians, while two more last stands pass."""
+    held = [("delay", 0), *STAND, ("delay", 0), *BACK]
+    stages = [[], STAND, BACK, [("left", 2), ("turns", 16), ("boot", 1)]]
+    for second in range(first // 2, len(stages)):
+        story = list(held)
+        for number, stage in enumerate(stages):
+            story += stage + [("arrive", first % 2)] * [first // 2, second].count(number)
+        ends_well(KRaft, 3, story)
+
+
+def test_on_kraft_a_late_restoring_leaves_no_topic_lowered_without_its_note() -> None:
+    """It must name min ISR too, which somebody had set meanwhile and it had no need to change."""
+    with world(3, KRaft) as it, patch.object(it, "noted"):
+        it.do([*STAND, ("delay", 0)])
+        it.store.set("a", "min.insync.replicas", "3")
+        it.do([*BACK, *STAND, ("arrive", 0), *BACK])
+        assert it.own("a") == {"min.insync.replicas": "3"}
+
+
+def ends_well(store: type, count: int, happens: list[tuple[str, Any]]) -> None:
+    with world(count, store) as it:
         it.do(happens)
         it.meanwhile, it.lost = [], False
+        it.store.delays = False
         it.turns(20, 4.0)
         for name in WAS:
             if len(it.living(name)) == 1:
@@ -226,4 +344,4 @@ def test_whatever_happens_ends_well(story: tuple[int, list[tuple[str, Any]]]) ->
         it.catch_up("b")
         it.turns(2)
         assert {name: it.own(name) for name in WAS} == it.was
-        assert it.tree[RECORD] is None
+        assert it.store.record() is None

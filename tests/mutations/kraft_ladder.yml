@@ -1,0 +1,123 @@
+# What keeps KRaft from electing a replica that lacks records, and from fencing a broker that lives.
+
+consumers/standfast/kraft/partition.py:
+  tests: [standfast/quorum/test_kraft, standfast/quorum/test_election_model]
+  without:
+    - why: A replica that leaves an ISR which still acknowledges is no longer eligible.
+      text: if before is None or acknowledges or
+      becomes: if before is None or
+    - why: A replica that was removed, and is added again, is empty.
+      text: " & {*now.replicas}"
+      becomes: ""
+    - why: After a rescue the others' records are cut off.
+      text: " or (led and now.leader not in before.eligible)"
+      becomes: ""
+
+consumers/standfast/kraft/image.py:
+  tests: [standfast/quorum/test_kraft]
+  without:
+    - why: A leader that has not replayed the restored min ISR may still acknowledge alone.
+      text: if len(now.isr) < min_isr and notes.restoring(
+      becomes: if False and notes.restoring(
+
+consumers/standfast/quorum/election.py:
+  tests: [standfast/quorum/test_kraft]
+  without:
+    - why: Only an eligible replica is elected.
+      text: return me in partition.eligible and vouched
+      becomes: return vouched
+    - why: An emptied replica is not elected once it looks intact.
+      text: " and doubted <= partition.eligible_since"
+      becomes: ""
+    - why: A disk for which nothing vouches is not elected.
+      text: doubted = None if doubts is None
+      becomes: doubted = 0 if doubts is None
+    - why: A last stand's flushing does not make the records before it safe.
+      text: saved.get(topic, image.topics[topic].config)
+      becomes: image.topics[topic].config
+    - why: An operator's choice is void once another replica has led.
+      text: " and epoch == str(partition.leader_epoch)"
+      becomes: ""
+
+consumers/standfast/quorum/elector.py:
+  tests: [standfast/quorum/test_kraft]
+  without:
+    - why: A registration from before a power cut has not passed its gate.
+      text: questions.kafka_metadata(self._local.address, ANSWER)
+      becomes: pass
+    - why: The broker is not deregistered while its election is on the way.
+      text: with kept.lock(self._local.home, 0)
+      becomes: if True
+    - why: Its session does not expire meanwhile.
+      text: if self._controllers.heartbeat(self._me, epoch, False, ANSWER)
+      becomes: if False
+    - why: An election is sent only if its own replica is first.
+      text: in found.items() if self._first(image, p)}
+      becomes: in found.items()}
+    - why: An election is not sent on an old image.
+      text: if ready and time.monotonic() - began <= FRESH
+      becomes: if ready
+    - why: The order does not go back under another guardian's election.
+      text: elif partition.leader != self._me or partition.adding
+      becomes: elif partition.adding
+    - why: Only a broker that has replayed a restored min ISR confirms it.
+      text: " if applied(self._local.address, key)]"
+      becomes: "]"
+
+consumers/standfast/quorum/kraft.py:
+  tests: [standfast/quorum/test_kraft, standfast/gate/test_broker_kraft, standfast/guardian/test_world]
+  without:
+    - why: A broker that listens is not fenced.
+      text: if reason := deregister.may_live(address)
+      becomes: if reason := ""
+    - why: Nor unregistered.
+      text: " or deregister.may_live(address):"
+      becomes: ":"
+    - why: A gate fences no other broker while one of them listens.
+      text: if any(accepts.values())
+      becomes: if False
+    - why: A damaged broker does not make itself the last member of an ISR.
+      text: if intact and not mine.fenced
+      becomes: if not mine.fenced
+    - why: A restoring that arrives late leaves no topic lowered without its note.
+      text: for key, alone in ALONE.items()
+      becomes: for key, alone in ALONE.items() if own.get(key) == alone
+    - why: History that was folded with another default min ISR is not believed.
+      text: image = None  # its history rests on the other value
+      becomes: pass
+
+consumers/standfast/quorum/kept.py:
+  tests: [standfast/quorum/test_kraft, standfast/gate/test_broker_kraft]
+  without:
+    - why: A doubt that cannot be written does not leave the old word standing.
+      text: (data / INTACT).unlink(missing_ok=True)
+      becomes: pass
+    - why: A damaged file vouches for nothing.
+      text: raise OSError(f"{path} is damaged")
+      becomes: pass
+
+consumers/standfast/gate/kraft_disk.py:
+  tests: [standfast/gate/test_broker_kraft]
+  without:
+    - why: A damaged replica is noted before it is mended.
+      text: if unknown or name in damaged or
+      becomes: if unknown or
+    - why: A replica's id is written anew, or Kafka sets the only one in sync aside.
+      text: textfile.write(file, content)
+      becomes: pass
+    - why: No broker starts under controllers that have lost the topics.
+      text: if not seen.states and
+      becomes: if False and
+    - why: A torn or forked copy of the metadata log is not loaded.
+      text: shutil.rmtree(copy)
+      becomes: pass
+
+consumers/standfast/quorum/zookeeper.py:
+  tests: [standfast/quorum/test_zookeeper]
+  without:
+    - why: A rescue gives nothing up where a better copy has come back meanwhile.
+      text: return min(better)
+      becomes: pass
+    - why: Whoever changed a partition first was right.
+      text: json.dumps(after).encode(), stat.version)
+      becomes: json.dumps(after).encode(), -1)
