@@ -9,7 +9,7 @@ import time
 import pytest
 
 from standfastctl import connect
-from standfastctl.cluster.files.layout import DATA, METADATA
+from standfastctl.cluster.files.layout import CONTROLLER, KAFKA
 from standfastctl.drills.fab import fab
 from standfastctl.drills.faults.damage import DELETE
 from standfastctl.drills.ground import Ground
@@ -102,10 +102,11 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it):
 @pytest.mark.drill
 @pytest.mark.metadata("kraft")
 def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
-    """A broker's, and on another machine a controller's, each while its server runs."""
+    """A broker's, and on another machine a controller's, with the gates' copies of their ids."""
     broker, *_, voter = it.cluster.voters
-    it.run(broker, f"find {DATA} -mindepth 1 -delete || true", 90)
-    it.run(voter, f"find {METADATA} -mindepth 1 -delete || true", 90)
+    for name, unit, disk in ((broker, "kafka", KAFKA), (voter, "kafka-controller", CONTROLLER)):
+        empty = f"find {disk} -mindepth 1 -delete"
+        it.run(name, f"systemctl stop {unit} && {empty} && systemctl start --no-block {unit}", 90)
     assert advised(it).steps == [f"standfastctl replace {broker},{voter}"]
     nothing_is_missing_or_twice(it.stream)
 

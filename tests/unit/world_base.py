@@ -148,6 +148,9 @@ class World:
             sets=sets if machine.state == UP else {},
             voter_cluster_id="abc" if self.kraft and machine.formatted else "",
             meta_properties=like.meta_properties if machine.log else {},
+            disks={
+                path: replace(of, used=of.used * machine.log) for path, of in like.disks.items()
+            },
             voter_data=machine.tree and name in self.cluster.voters,
             ensemble=machine.record,
             left_out=machine.left_out,

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 
 from standfastctl.cluster import modes
+from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health.servers import leading
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import in_use
@@ -16,6 +17,7 @@ from standfastctl.cluster.recovery.under_way import inside, narrowed
 
 # How paramiko refuses a host key that differs from known_hosts, and one that is not in it.
 CHANGED_KEY, UNKNOWN_KEY = "does not match", "not found in known_hosts"
+EMPTY = 2**20  # bytes; with more, a broker has lost only meta.properties, which its gate restores
 
 
 def removed(cluster: Cluster, seen: Snapshot) -> list[str]:
@@ -52,7 +54,8 @@ def emptied(cluster: Cluster, seen: Snapshot) -> dict[str, list[str]]:
     voters, outside = members(cluster, seen), removed(cluster, seen)
 
     def empty(name: str, machine: MachineSeen) -> list[str]:
-        broker = name in cluster.hosts and not machine.meta_properties
+        used = machine.disks[DATA].used if DATA in machine.disks else 0
+        broker = name in cluster.hosts and not machine.meta_properties and used < EMPTY
         voter = name in voters and not machine.voter_cluster_id
         services = ["kafka"] * broker + [cluster.quorum.service] * voter
         return [service for service in services if machine.set_of(service).good]

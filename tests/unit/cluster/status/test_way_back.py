@@ -151,6 +151,12 @@ def test_an_emptied_data_folder_is_formatted_by_a_replacement():
     assert what == "a data folder on kafka2 is empty (is its disk mounted?)"
 
 
+def test_a_broker_that_has_lost_only_its_meta_properties_is_not_replaced():
+    seen = World(cluster := KRAFT["KRaft, witnesses"]).snapshot()
+    machines = {name: replace(one, meta_properties={}) for name, one in seen.machines.items()}
+    assert "replace" not in verdict(cluster, replace(seen, machines=machines), {}, {}).line
+
+
 @pytest.mark.parametrize("shape", KRAFT)
 def test_two_destroyed_hosts_are_replaced_by_one_command_on_kraft(shape):
     world = World(KRAFT[shape])
