@@ -11,7 +11,7 @@ import os
 import select
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
 
@@ -29,11 +29,13 @@ from roles.zookeeper.facts import Voter
 from standfastctl.cluster.fields import open_to_others
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
-from standfastctl.cluster.plan import last_stand, occupied
+from standfastctl.cluster.observed.snapshot import registry
+from standfastctl.cluster.plan import last_stand, metadata_version, occupied
 from standfastctl.cluster.plan.refused import refusals
 from standfastctl.cluster.plan.steps import Step, steps
 from standfastctl.connect import cluster, moving, ssh
 from standfastctl.connect.inventory import SECURING
+from standfastctl.queries import ask
 from standfastctl.tasks import lock
 from standfastctl.tasks.deploy import Part, part
 
@@ -101,6 +103,7 @@ def _refuse() -> None:
         *(last_stand.refusals(cluster(), _snapshot(machines)) if whole else []),
         *occupied.refusals(cluster(), sets, machines),
         *refusals(cluster(), sets, machines, topics, moving(), SECURING in os.environ),
+        *metadata_version.refusals(cluster(), sets, machines, _features(sets, machines)),
         *identity.refusals(machines),
     ]
     if found:
@@ -109,6 +112,13 @@ def _refuse() -> None:
             f"refused, and no host was changed:{lines}\n  standfastctl plan shows all of it"
         )
     consent.require(cluster(), sets, machines, asked.result())
+
+
+def _features(sets: metadata_version.Sets, machines: dict[str, MachineSeen]) -> Mapping[str, int]:
+    """KRaft's feature levels, if this deploy depends on them and the controllers answer."""
+    if not metadata_version.in_question(cluster(), sets, machines):
+        return {}
+    return registry(ask.registry(cluster())).features
 
 
 def report() -> None:

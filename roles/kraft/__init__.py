@@ -6,7 +6,7 @@ So the disks show how far an interrupted first deploy came.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Generator
 
 from pyinfra import host, inventory
 from pyinfra.api import deploy, operation
@@ -39,7 +39,7 @@ def format_broker() -> None:
 
 
 @operation()
-def formatted(service: str, cluster_id: str, first: bool = False) -> Iterator[str]:
+def formatted(service: str, cluster_id: str, first: bool = False) -> Generator[str, None, None]:
     """Format a server's disk, unless it is. Fails on leftover data, and where a controller could
     vote with less than the others have committed.
     """

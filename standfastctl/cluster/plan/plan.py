@@ -13,7 +13,15 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.look_at import WALL
 from standfastctl.cluster.observed.seen import BARE, Snapshot, texts
-from standfastctl.cluster.plan import consent, last_stand, left_alone, occupied, producers, upgrade
+from standfastctl.cluster.plan import (
+    consent,
+    last_stand,
+    left_alone,
+    metadata_version,
+    occupied,
+    producers,
+    upgrade,
+)
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.refused import Refusal, refusals
@@ -102,6 +110,7 @@ def plan(
         *last_stand.refusals(cluster, seen),
         *occupied.refusals(cluster, sets, every.machines),
         *refusals(cluster, sets, seen.machines, topics),
+        *metadata_version.refusals(cluster, sets, seen.machines, seen.registry.features),
     ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
     rolled = steps(cluster, sets, seen)
     return Plan(
@@ -117,7 +126,7 @@ def plan(
             *_grants(topics),
         ),
         allow=tuple(one.allow for one in risky),
-        steps=tuple(rolled),
+        steps=(*rolled, *metadata_version.raising(cluster, seen)),
         refused=refused,
         notes=(
             *(
@@ -127,6 +136,7 @@ def plan(
             ),
             *left_alone.notes(cluster, seen),
             *_upgrade(seen, rolled),
+            *metadata_version.stands(cluster, seen),
             *_waiting(cluster, seen, rolled),
         ),
         # With refused addresses or ids the servers cannot answer, so their silence is no news.
