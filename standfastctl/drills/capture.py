@@ -150,6 +150,9 @@ def trimmed(answers: Mapping[str, Any], sets: Sets) -> dict[str, Any]:
         for disk in answer["disks"].values():
             disk["options"] = [word for word in disk["options"] if "/" not in word]
         answer |= {"links": {}, "folders": {}, "listeners": [], "sysctl": {}, "java": {}}
+        answer |= {"identities": {}, "membership": "", "firewall": None, "peers": []}
+        answer["journal"] = answer["journal"][-1:]
+        answer["alarms"] = [one for one in answer["alarms"] if not one["over"]]
     return found
 
 
