@@ -21,6 +21,7 @@ import pytest
 
 from standfast import clients
 from standfastctl import connect
+from standfastctl.archives import servers as archives
 from standfastctl.archives.__main__ import java_archives
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
@@ -30,7 +31,7 @@ from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.outside import outside
 from standfastctl.paths import HOME, PROJECT
 from tests.drills.conftest import anew
-from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
+from tests.drills.test_roll import LITTLE, MUCH, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, everywhere, inventory_with, made_live, processes
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
@@ -114,6 +115,7 @@ def versions(cluster: Cluster) -> set[str]:
     return set(re.findall(r"/opt/standfast/((?:kafka|zookeeper)/[\d.]+)-", "".join(said.values())))
 
 
+@pytest.mark.metadata("zookeeper")
 def test_an_upgrade_there_and_back_loses_no_record(
     cluster: Cluster, bare: None, tmp_path: Path, figure: Figure
 ) -> None:
@@ -121,8 +123,8 @@ def test_an_upgrade_there_and_back_loses_no_record(
     folders = [tmp_path / name for name in ("older", "newer")]
     for folder in folders:
         folder.mkdir()
-    archives = java_archives(OLDER)
-    named = {f"{server}__archive": str(archives[server]) for server in SERVERS}
+    built = java_archives(OLDER)
+    named = {f"{server}__archive": str(built[server]) for server in SERVERS}
     older = inventory_with(cluster, folders[0], **named)
     newer = inventory_with(cluster, folders[1], kafka__settings={PROTOCOL: "3.8"})
     first = deploy(older)
@@ -153,6 +155,44 @@ def test_an_upgrade_there_and_back_loses_no_record(
         assert "an older Kafka may not be able to read" in back.text
 
 
+@pytest.mark.metadata("kraft")
+def test_kraft_goes_back_and_forth_until_the_metadata_version_is_raised(cluster, tmp_path, figure):
+    """A new cluster has the metadata version of the older Kafka, so the deployed lab will do. One
+    host goes back; tests/servers/test_kraft_upgrade.py has every other mix of versions.
+    """
+
+    def changed(name, **changes):
+        (tmp_path / name).mkdir()
+        return inventory_with(cluster, tmp_path / name, **changes)
+
+    def refused(inventory, words):
+        found = deploy(inventory)
+        assert found.code != 0 and words in found.text, found.text
+
+    with outside():
+        archives.build("kafka4", OLDER)
+    older = changed("older", kafka__archive=str(archives.place("kafka4", OLDER)))
+    raised = changed("raised", controller__metadata_version="4.4")
+
+    def rolled(what, inventory, runs, *only):
+        staged(inventory)
+        with stream.fault(what):
+            done = went_well(roll(inventory, *only, seconds=1800))
+        assert versions(cluster) == {f"kafka/{version}" for version in runs}
+        figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
+        figure(f"{what}: the whole", done.seconds)
+        return done.text
+
+    with flowing(cluster, "upgrade", LITTLE) as stream:
+        rolled("the way back", older, ["4.3.2", "4.4.0"], "--only=kafka1")
+        refused(raised, "does not know that yet")
+        rolled("upgrade", cluster.path, ["4.4.0"])
+        assert "metadata.version: 4.3 -> 4.4" in fab(raised, "plan").text
+        assert "no older Kafka can come back" in rolled("raising", raised, ["4.4.0"])
+        refused(older, "which Kafka 4.3 cannot read")
+
+
+@pytest.mark.metadata("zookeeper")
 def test_a_cluster_of_a_release_is_updated_under_its_own_feed(released, figure):
     """Deploy, roll and verify with its inventory: no record is lost, and nothing is left to do."""
     root, inventory = released

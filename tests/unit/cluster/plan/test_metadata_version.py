@@ -1,0 +1,178 @@
+"""On KRaft a roll changes the software, and raises the metadata version only when told to."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cache
+from unittest.mock import MagicMock
+
+import pytest
+
+from standfast.on_disk.format import METADATA_VERSION
+from standfastctl.archives import servers
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Controller
+from standfastctl.cluster.observed.seen import Registry, Snapshot, TopicsSeen
+from standfastctl.cluster.plan import metadata_version
+from standfastctl.cluster.plan.plan import plan
+from standfastctl.cluster.settings.protocol import FIRST, LEVELS, newest
+from standfastctl.cluster.status.notes import metadata_pinned
+from standfastctl.errors import RefusedError, RemoteError
+from standfastctl.tasks.roll import finalize, roll
+from tests.unit import kraft_lab_base
+from tests.unit.cluster.plan.test_upgrade import archives
+from tests.unit.verify_base import set_seen
+
+OLD, NEW = "4.3.2", "4.4.0"
+KEY = "controller.metadata_version"
+
+
+@cache
+def asked(archive, version=""):
+    """The lab with one witness, which is enough here, and its sets."""
+    lab = kraft_lab_base.lab()
+    nodes = {"hosts": {"kafka1": lab.hosts["kafka1"]}}
+    nodes["witnesses"] = {"witness1": lab.witnesses["witness1"]}
+    cluster = replace(lab, controller=Controller(metadata_version=version), **nodes)
+    return cluster, {n: file_sets(cluster, m, archives(archive)) for n, m in cluster.nodes.items()}
+
+
+def running(archive, version=""):
+    return {
+        name: replace(kraft_lab_base.machine(name), sets={s.service: set_seen(s) for s in of})
+        for name, of in asked(archive, version)[1].items()
+    }
+
+
+def seen(there, level):
+    features = {"metadata.version": level} if level else {}
+    return Snapshot(0.0, {}, Registry(features=features), {}, TopicsSeen(), there)
+
+
+def planned(there, level, archive, version=""):
+    return plan(*asked(archive, version), seen(there, level), [])
+
+
+def raised(found):
+    changes = (change for step in found.steps for change in step.changes)
+    return [change.what for change in changes if change.setting == "metadata.version"]
+
+
+def test_the_versions_are_those_of_the_format_and_of_the_shipped_kafka():
+    assert newest(METADATA_VERSION) == FIRST
+    assert newest(servers.place("kafka4").stem.removeprefix("kafka-")) == [*LEVELS][-1]
+
+
+@pytest.mark.parametrize("level", [30, None])
+@pytest.mark.parametrize(("old", "new"), [(OLD, NEW), (NEW, OLD)])
+def test_another_archive_restarts_both_kinds_of_server_and_raises_nothing(old, new, level):
+    found = planned(running(old), level, new)
+    assert not found.refused and not raised(found)
+    restarted = {step.service for step in found.steps if step.kind == "restart"}
+    assert restarted >= {"kafka", "kafka-controller"}
+
+
+def test_between_the_rolls_the_way_back_is_open_and_the_second_closes_it_without_a_restart():
+    stands = "run Kafka 4.4 with metadata version 4.3: the way back to Kafka 4.3 is open"
+    found = planned(running(NEW), 30, NEW)
+    assert found.notes == (f"the servers {stands}; a newer {KEY} closes it",)
+    assert not found.steps
+    found = planned(running(NEW), 30, NEW, "4.4")
+    assert found.notes == (f"the servers {stands}; the next roll closes it",)
+    assert not found.refused and raised(found) == ["metadata.version: 4.3 -> 4.4"]
+    assert {step.kind for step in found.steps} == {"apply"}
+
+
+def test_the_plan_has_the_step_until_the_controllers_have_the_version():
+    assert raised(planned(running(NEW, "4.4"), 30, NEW, "4.4"))
+    done = planned(running(NEW, "4.4"), 33, NEW, "4.4")
+    assert not done.steps and not done.notes and not done.refused
+
+
+@pytest.mark.parametrize("late", ["kafka1", "witness1"])
+def test_the_version_is_refused_while_a_machine_has_the_old_kafka_or_is_down(late):
+    there = running(NEW) | {late: running(OLD)[late]}
+    (found,) = planned(there, 30, NEW, "4.4").refused
+    assert (found.what, found.hosts) == (KEY, (late,))
+    assert "its Kafka 4.3 does not know that yet" in found.why
+    assert 'write "4.3"' in found.instead
+    assert not planned(there, 30, NEW, "4.3").refused
+    del there[late]
+    (found,) = planned(there, 30, NEW, "4.4").refused
+    assert found.hosts == (late,) and "is not known" in found.why
+
+
+@pytest.mark.parametrize(
+    ("noted", "level"),
+    [("4.4", 33), ("4.4", None), ("", 31)],
+    ids=["by a roll", "the controllers are down", "by hand"],
+)
+def test_once_the_version_is_raised_no_older_kafka_comes_back(noted, level):
+    (found,) = planned(running(NEW, noted), level, OLD).refused
+    assert (found.what, found.old, found.new) == ("kafka.archive", "Kafka 4.4", "Kafka 4.3")
+
+
+@pytest.mark.parametrize("version", ["", "4.3"])
+def test_a_raised_version_stays_in_the_inventory(version):
+    (found,) = planned(running(NEW, "4.4"), 33, NEW, version).refused
+    assert (found.what, found.instead) == (KEY, 'write "4.4"')
+
+
+def test_a_version_that_was_named_and_never_raised_can_be_taken_back():
+    assert not planned(running(NEW, "4.4"), 30, OLD).refused
+
+
+def test_a_deploy_asks_the_controllers_only_if_release_or_version_change():
+    def asks(there, *new):
+        return metadata_version.in_question(*asked(*new), there)
+
+    assert asks(running(NEW), OLD) and asks(running(NEW), NEW, "4.4")
+    assert not asks(running(NEW), NEW) and not asks(running(NEW, "4.4"), NEW, "4.4")
+    assert not asks({}, NEW, "4.4")
+
+
+def test_the_status_reminds_only_of_a_version_that_the_inventory_names():
+    def noted(version, level):
+        return metadata_pinned(asked(NEW, version)[0], seen(running(NEW, version), level))
+
+    assert "the way back to Kafka 4.3 is open" in noted("4.3", 30)[0].what
+    assert noted("", 30) == noted("4.4", 33) == []
+
+
+@pytest.fixture
+def ended(monkeypatch):
+    """Returns the code of a roll that saw this at its end; `.sent` is what it told Kafka."""
+    controllers = MagicMock()
+    monkeypatch.setattr(finalize, "Controllers", controllers)
+    monkeypatch.setattr(roll, "Lock", MagicMock())
+    monkeypatch.setattr(roll, "rendered", lambda _: {})
+
+    def ended(there, level, version, code=0, only="", lab="kraft"):
+        cluster = replace(asked(NEW, version)[0], lab=lab)
+        done = MagicMock(last=seen(there, level), **{"run.return_value": code})
+        monkeypatch.setattr(roll.connect, "begin", lambda _: cluster)
+        monkeypatch.setattr(roll, "Roll", MagicMock(return_value=done))
+        monkeypatch.setattr(roll, "ending", MagicMock())
+        return roll.main(only, False, 1)
+
+    ended.sent = controllers.return_value.__enter__.return_value.raise_feature
+    return ended
+
+
+def test_a_whole_roll_raises_that_feature_alone(ended):
+    assert ended(running(NEW, "4.4"), 30, "4.4") == 0
+    ended.sent.assert_called_once_with("metadata.version", 33, finalize.SECONDS)
+
+
+def test_no_other_roll_raises_it(ended, monkeypatch):
+    there = running(NEW, "4.4")
+    assert ended(there, 30, "") == ended(there, 30, "4.3") == ended(there, 33, "4.4") == 0
+    assert ended(there, 30, "4.4", only="kafka1") == 0
+    assert ended(there, 30, "4.4", code=1) == 1
+    monkeypatch.setattr("standfastctl.tasks.agreed", lambda *_: False)
+    assert ended(there, 30, "4.4", lab=None) == 1
+    with pytest.raises(RefusedError, match=r"stays below 4\.4: kafka1: its Kafka 4\.3"):
+        ended(there | {"kafka1": running(OLD)["kafka1"]}, 30, "4.4")
+    with pytest.raises(RemoteError, match="the metadata version is not known"):
+        ended(there, None, "4.4")
+    ended.sent.assert_not_called()
