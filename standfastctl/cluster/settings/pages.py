@@ -69,7 +69,7 @@ WORDS = {
     "peer_port": "PORT",
     "election_port": "PORT",
 }
-ONLY: dict[Metadata | None, str] = {"zookeeper": " (ZooKeeper)", "kraft": " (KRaft)"}
+ONLY: dict[Metadata, str] = {"zookeeper": " (ZooKeeper)", "kraft": " (KRaft)"}
 RULES = {"at_least": "at least ", "at_most": "at most ", "with": "with "}
 
 HEAD = """\
@@ -174,12 +174,12 @@ def _shared() -> str:
 
 def _name(entry: Entry, aliases: bool = False) -> str:
     every = (fill(entry.name, WORDS), *(entry.aliases if aliases else ()))
-    return ", ".join(f"`{name}`" for name in every) + ONLY.get(entry.only, "")
+    return ", ".join(f"`{name}`" for name in every) + (ONLY[entry.only] if entry.only else "")
 
 
 def _default(kind: str, entry: Entry) -> str:
     """Upstream's default, for each mode if they differ."""
-    modes = [entry.only] if entry.only else list(filter(None, ONLY))
+    modes = [entry.only] if entry.only else list(ONLY)
     found = {mode: names(kind, mode).get(entry.name, {}).get("default") for mode in modes}
     same = len(set(found.values())) == 1
     cells = (f"`{value}`{'' if same else ONLY[mode]}" for mode, value in found.items() if value)
