@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from standfastctl import connect
+from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.health import services as health
 from standfastctl.cluster.observed.look_at import PLACES
 from standfastctl.cluster.roll.commands import sh
@@ -45,13 +46,17 @@ def test_no_service_can_do_more_than_it_needs(looks: Looks, managed: str) -> Non
     hold(health.exposed([s.unit for s in looks.sets(managed) if s.unit], rated))
 
 
-def test_each_server_has_its_class_data_archive(node: str) -> None:
+def test_each_server_has_its_class_data_archive(looks: Looks, node: str) -> None:
     """class-data archive for a fast start"""
     cluster, found = connect.cluster(), []
     for server, (home, *_) in PLACES.items():
         if server not in cluster.units(node):
             continue
         size = f"wc -c < {home}/classes.jsa || echo 0"
+        (files,) = (one.files for one in looks.sets(node) if one.service == server)
+        for least in directives(files[f"{server}-classes.service"]).get("ConditionMemory", ()):
+            enough = f"systemd-analyze condition 'ConditionMemory={least}' >/dev/null 2>&1"
+            size = f"if {enough}; then {size}; else echo needless; fi"
         command = sh(f"systemctl show --value -p ActiveState {server}-classes.service", size)
         try:
             state, size = machines.run(cluster, cluster.nodes[node], command).split()

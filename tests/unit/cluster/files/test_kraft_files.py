@@ -50,6 +50,12 @@ def test_a_server_has_each_file_that_its_unit_names_and_never_formats(service: s
     assert " format" not in text
 
 
+def test_a_small_witness_makes_no_class_data_archive() -> None:
+    """Java needs 350 MB for that, beside the controller's own."""
+    text = sets("witness1")["kafka-controller"].files["kafka-controller-classes.service"]
+    assert directives(text.partition("[Service]")[0])["ConditionMemory"] == [">=768M"]
+
+
 def test_the_topics_need_no_zookeeper() -> None:
     desired = plan.parse(sets("kafka1")["topics"].files["topics.toml"], "topics.toml")
     assert desired.grants
