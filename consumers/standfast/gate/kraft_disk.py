@@ -29,18 +29,18 @@ def refusal(data: Path, me: int, seen: Seen) -> str:
     if _in_use(data):
         return f"another process runs on {data}; stop it first"
     if not (data.is_dir() and any(path.name not in HARMLESS for path in data.iterdir())):
-        return f"{data} is not formatted; if the right disk is mounted there: standfastctl deploy"
+        return f"{data} is not formatted; mount its disk, or if that is lost: standfastctl replace"
     identity = formatted.read(data) or formatted.remembered(data)
     if identity is None:
         why = f"{data / META} cannot be read, nor its copy"
-        return f"{why}; move the content of {data} away, then: standfastctl deploy"
+        return f"{why}; move the content of {data} away, then: standfastctl replace"
     if identity.cluster != seen.cluster:
         there = f"the controllers have cluster {seen.cluster}"
         then = "check which disk this is; if they lost their data: standfastctl restore"
         return f"its data are of cluster {identity.cluster}, and {there}; {then}"
     if identity.node != me:
         return f"its data are those of broker {identity.node}; check which disk this is"
-    if not seen.states and set(Data(data).partitions()) - {metadata_log.FOLDER}:
+    if not seen.states and Data(data).partitions():
         # Kafka would set every log aside as a stray.
         return "it has replicas, and the controllers know no topic; next: standfastctl restore"
     return ""

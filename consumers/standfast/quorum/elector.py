@@ -150,7 +150,8 @@ class Elector:
         """Put the replicas of the partitions that this broker leads back in order, and delete the
         notes that have served. A leaderless partition keeps its order: an election may be near.
         """
-        standing, wanted, ordered = image.notes, {}, {}
+        standing, ordered = image.notes, {}
+        wanted: dict[tuple[str, int], list[int]] = {}
         done = [
             notes.RESCUED + name
             for name in notes.under(notes.RESCUED, standing)
