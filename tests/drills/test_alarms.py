@@ -34,7 +34,7 @@ from standfastctl.cluster.files.layout import (
     STANDFAST,
 )
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.monitoring.rules import SCRAPE, Alarm, alarms
+from standfastctl.cluster.monitoring.rules import SCRAPE, Alarm, alarms_of
 from standfastctl.cluster.reassignment.throttle import COPIES
 from standfastctl.drills import monitor
 from standfastctl.drills.deploys import deploy
@@ -66,7 +66,7 @@ for _ in range(int(sys.argv[1])):
 
 
 def row(cause: str) -> Alarm:
-    return next(one for one in alarms() if re.fullmatch(one.pattern, cause))
+    return next(one for one in alarms_of("zookeeper") if re.fullmatch(one.pattern, cause))
 
 
 class Drill:
@@ -426,4 +426,6 @@ def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
 def test_that_was_every_row(whole: Drill) -> None:
     # The lab has no `creates` and no `size`: tests/servers/security/test_created.py raises those.
     elsewhere = {"ensemble", "unsafe-topics", "outgrown"}
-    assert {one.cause for one in alarms()} - {row(c).cause for c in whole.since} == elsewhere
+    assert {one.cause for one in alarms_of("zookeeper")} - {
+        row(c).cause for c in whole.since
+    } == elsewhere
