@@ -426,6 +426,5 @@ def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
 def test_that_was_every_row(whole: Drill) -> None:
     # The lab has no `creates` and no `size`: tests/servers/security/test_created.py raises those.
     elsewhere = {"ensemble", "unsafe-topics", "outgrown"}
-    assert {one.cause for one in alarms_of("zookeeper")} - {
-        row(c).cause for c in whole.since
-    } == elsewhere
+    causes = {one.cause for one in alarms_of("zookeeper")}
+    assert causes - {row(c).cause for c in whole.since} == elsewhere

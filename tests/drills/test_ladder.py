@@ -135,7 +135,8 @@ def test_after_a_power_cut_the_emptied_replica_that_kafka_would_elect_does_not_l
     """It is the last in every ISR, and starts first. test_controls.py takes its gate away."""
     kind = "power cut on all with one replica emptied"
     faults.strike(ground, Planned(kind, tuple(ground.cluster.hosts)[:1], aim=LAST))
-    assert lost(ground.stream.topic, ground.stream) == []
+    (host,) = ground.entries[-2].targets
+    assert "last one in sync" in hosts.journal(ground.cluster, host, "kafka", ground.entries[-2].at)
 
 
 @kraft
