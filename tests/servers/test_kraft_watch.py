@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import socket
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,8 +18,9 @@ from standfast.kraft import notes
 from standfast.kraft.controllers import Controllers
 from standfast.kraft.image import CLUSTER
 from standfast.metrics.text import parsed
-from standfast.probe import machine_figures
+from standfast.probe import machine_figures, process
 from standfast.probe.decide import Process
+from standfast.probe.probe import Watch
 from standfast.probe.unregistered import SERVED, Unregistered
 from standfast.servers import ask, ask_kraft
 from standfast.servers.local import Server
@@ -140,3 +143,37 @@ def test_a_follower_that_has_lost_its_leader_does_not_serve(it: Running) -> None
         ("", False)
     ]
     assert seen.registry.complaint.startswith("no KRaft voter serves")
+
+
+@pytest.mark.drill
+def test_a_hung_controller_is_killed_only_while_a_quorum_serves_without_it(tmp_path: Path) -> None:
+    cluster = kraft.cluster(controllers=3, number=1)
+    with kraft.Servers(tmp_path) as servers:
+        for name in cluster.voters:
+            servers.controller(cluster, name)
+        until(lambda: sum(map(bool, ask_kraft.modes(cluster.controllers, 5).values())) < 3)
+        modes = ask_kraft.modes(cluster.controllers, PATIENCE)
+        hung, other, _ = sorted(modes, key=lambda name: modes[name] != "leader")
+        victim, second = servers.running[hung], servers.running[other]
+        main = Process(victim.pid, process.start_of(victim.pid) or 0)
+        peers = tuple(at for name, at in cluster.controllers.items() if name != hung)
+        server = Server("kafka-controller", "unit", cluster.voter_addresses[hung], peers, ())
+        watch = Watch(server, 0.2, lambda _: (main, True), 2.0, None)
+
+        def verdict_is_not(wanted: str) -> str:
+            watch.look(time.monotonic())
+            return "" if watch.action.verdict == wanted else watch.action.reason
+
+        (asker,) = watch.threads()
+        asker.start()
+        try:
+            until(lambda: verdict_is_not("answers"))
+            for one in (second, victim):
+                one.send_signal(signal.SIGSTOP)
+            until(lambda: verdict_is_not("held"))
+            assert "0 other voters serve" in watch.action.reason
+            second.send_signal(signal.SIGCONT)
+            until(lambda: verdict_is_not("hangs"))
+            assert victim.wait(PATIENCE) == -signal.SIGKILL
+        finally:
+            asker.end()
