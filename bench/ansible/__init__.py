@@ -55,6 +55,7 @@ def variables(site: Site) -> dict[str, dict[str, Any]]:
     missing = needs.packages(needs.lacks(system, needed))
     programs = needs.installed(system, needed).programs
     python, processor = dotted(programs["python3"].version[:2]), system.processor
+    assert cluster.zookeeper
     archives = [
         {"path": one.path, "tar": str(tar), "has": f"{one.path}/{has}"}
         for one, tar, has in (
