@@ -109,7 +109,10 @@ consumers/standfast/gate/kraft_disk.py:
       text: if not seen.states and
       becomes: if False and
     - why: A torn or forked copy of the metadata log is not loaded.
-      text: shutil.rmtree(copy)
+      text: shutil.rmtree(folder)
+      becomes: return
+    - why: Kafka does not set aside the replicas that are newer than the latest snapshot.
+      text: (folder / name).write_bytes(fetched)
       becomes: pass
 
 consumers/standfast/quorum/zookeeper.py:

@@ -17,8 +17,8 @@ consumers/standfast/kraft/controllers.py:
   tests: [standfast/kraft/test_controllers]
   without:
     - why: What is not committed may be undone.
-      text: record.offset >= found["high_watermark"]
-      becomes: "False"
+      text: content, found["high_watermark"], offset
+      becomes: content, 2**62, offset
     - why: A checkpoint of another history is not read on from.
       text: (foreign or "diverging" in found)
       becomes: '"diverging" in found'

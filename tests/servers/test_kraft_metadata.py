@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import re
 import shutil
 import time
 from contextlib import suppress
@@ -13,6 +14,7 @@ import pytest
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
+from standfast.__main__ import main
 from standfast.kraft.controllers import Controllers, Declined, configured, describe
 from standfast.kraft.image import CLUSTER, TOPIC, Image
 from standfast.on_disk import copies, formatted, metadata_log, seed
@@ -44,10 +46,15 @@ def seen(controllers, holds=lambda _: True):
     return controllers.image(10)
 
 
-def test_notes_are_read_back_from_the_log_and_from_a_snapshot(tmp_path):
+def snapshotting():
+    """A cluster whose controller writes a snapshot after one long note."""
     cluster = kraft.cluster()
     small = {"metadata.log.max.record.bytes.between.snapshots": "20000"}
-    cluster = replace(cluster, controller=replace(cluster.controller, settings=small))
+    return replace(cluster, controller=replace(cluster.controller, settings=small))
+
+
+def test_notes_are_read_back_from_the_log_and_from_a_snapshot(tmp_path):
+    cluster = snapshotting()
     (address,) = addresses = list(cluster.controllers.values())
     with kraft.Servers(tmp_path) as servers, Controllers(addresses) as controllers:
         servers.controller(cluster, "kafka1")
@@ -73,6 +80,32 @@ def test_notes_are_read_back_from_the_log_and_from_a_snapshot(tmp_path):
         assert not controllers.unregister(1, 30)
         with pytest.raises(Declined, match="error 77"):
             controllers.heartbeat(1, 5, True, 30)
+
+
+@pytest.mark.drill
+def test_a_broker_starts_from_the_present_and_not_from_the_latest_snapshot(tmp_path, monkeypatch):
+    """Else it may set aside a replica that is newer: that is a race, so the offset is asserted."""
+    monkeypatch.setattr("standfast.quorum.kraft.HOME", tmp_path / "none")
+    cluster = snapshotting()
+    addresses = list(cluster.controllers.values())
+    with kraft.Servers(tmp_path) as servers, Controllers(addresses) as controllers:
+        servers.start(cluster)
+        controllers.alter_configs({CLUSTER: {"standfast.a": "a" * 32767}}, 30)
+        until(lambda: len(controllers.files(30)) < 2)
+        admin = connect.admin(cluster)
+        admin.create_topics([NewTopic("later", 1, 1)])["later"].result(PATIENCE)
+        send(cluster, "later", range(50))
+        servers.stop("broker-kafka1")
+        data = servers.data("kafka1")
+        controllers.unregister(1, 30)
+        present = controllers.image(30).offset
+        line = f"gate kafka --broker-id 1 --flush --data {data} --aside {tmp_path}/aside"
+        assert main([*line.split(), "--controllers", ",".join(addresses)]) == 0
+        servers.broker(cluster, "kafka1")
+        servers.wait("broker-kafka1")
+        said = data.with_name("out").read_text()
+        assert int(re.findall(r"finished catching up to .* of (\d+)", said)[-1]) >= present
+        assert len(list(connect.topic_log(cluster, "later", 60))) == 50
 
 
 def send(cluster, topic, numbers):
@@ -125,7 +158,7 @@ def test_after_a_restore_a_stale_replica_does_not_lead_and_a_new_topic_is_kept(
             listed = json.loads(capsys.readouterr().out)
             disks[host.broker_id] = {partition: Copy(**of) for partition, of in listed.items()}
             older.append(seed.remembered(servers.data(name)).content())
-            shutil.rmtree(servers.data(name) / metadata_log.FOLDER)  # as the start gate does
+            shutil.rmtree(servers.data(name) / metadata_log.FOLDER)  # of the old history
         newest = max(older, key=lambda of: of["offset"])
         made = restored(newest, disks, {}, {}, time.time())
         cluster = replace(cluster, security=replace(cluster.security, revoked=("gone",)))

@@ -87,6 +87,9 @@ class Controller:
         self.before.pop("image", lambda: None)()
         return self.now.copy()
 
+    def files(self, timeout: float) -> dict[str, bytes]:
+        return {f"{7:020}.log": b"the present"}
+
     def heartbeat(self, broker: int, epoch: int, fence: bool, timeout: float) -> bool:
         self._request("fence" if fence else "heartbeat")
         if broker not in self.now.brokers or self.now.brokers[broker].epoch != epoch:

@@ -56,7 +56,7 @@ def run(args: argparse.Namespace) -> int:
             # The deadline begins here: reading the data may have taken long.
             why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
         if not why:
-            disk.prepare(args.data, args.broker_id, ask, faults.keys())
+            disk.prepare(args.data, args.broker_id, ask, faults.keys(), quorum.copy())
         why = why or _mended(data, args, faults.values())
         address = "" if why else os.environ.get(ADDRESS, "")
         if address and (done := quorum.make_room(args.broker_id, address, not faults)):

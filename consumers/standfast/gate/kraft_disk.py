@@ -16,7 +16,7 @@ from standfast.quorum import kept
 from standfast.supervision import say
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Mapping
     from pathlib import Path
 
     from standfast.quorum.interface import Seen
@@ -46,9 +46,15 @@ def refusal(data: Path, me: int, seen: Seen) -> str:
     return ""
 
 
-def prepare(data: Path, me: int, ask: Callable[[], Seen], damaged: Collection[str]) -> None:
+def prepare(
+    data: Path,
+    me: int,
+    ask: Callable[[], Seen],
+    damaged: Collection[str],
+    copy: Mapping[str, bytes],
+) -> None:
     """Ready the directory of a broker that may start, before its `damaged` replicas are mended.
-    Raises OSError.
+    `copy` has the files of the present metadata log. Raises OSError.
     """
     # Read anew: a doubt must date from after the broker left the ISR, or that ISR would lift it.
     seen, before = ask(), kept.doubts(data)
@@ -76,8 +82,13 @@ def prepare(data: Path, me: int, ask: Callable[[], Seen], damaged: Collection[st
         say(f"gate: {data / META} was damaged, and is written anew from its copy", 4)
     # The broker's copy of the metadata log is a cache, and never flushed. It may be torn, or ahead
     # of a quorum that was narrowed or restored: Kafka halts on some of that and believes the rest.
-    if (copy := data / metadata_log.FOLDER).exists():
-        shutil.rmtree(copy)
+    if (folder := data / metadata_log.FOLDER).exists():
+        shutil.rmtree(folder)
+    # Nor may Kafka fetch it: it takes the first snapshot or response for all there is, and may
+    # then set aside every replica that was assigned later.
+    folder.mkdir()
+    for name, fetched in copy.items():
+        (folder / name).write_bytes(fetched)
 
 
 def _in_use(data: Path) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from standfast.on_disk import small_files
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Mapping
     from pathlib import Path
 
     from standfast.quorum.interface import Seen
@@ -21,7 +21,13 @@ def refusal(data: Path, me: int, seen: Seen) -> str:
     return stranger(data, seen.cluster)
 
 
-def prepare(data: Path, me: int, ask: Callable[[], Seen], damaged: Collection[str]) -> None:
+def prepare(
+    data: Path,
+    me: int,
+    ask: Callable[[], Seen],
+    damaged: Collection[str],
+    copy: Mapping[str, bytes],
+) -> None:
     """With ZooKeeper the directory needs nothing but its replicas."""
 
 

@@ -98,12 +98,26 @@ class Controllers:
             found = _fetched(*self._connections.ask(address, deadline, self._fetch(0, 0)))
         if "snapshot" in found:
             at = found["snapshot"]["offset"], found["snapshot"]["epoch"]
-            content = self._snapshot(address, deadline, *at)
+            content = records.read_snapshot(self._snapshot(address, deadline, *at))
             image = image.of_snapshot(content, *at, image.default_min_isr)
             found = _fetched(*self._connections.ask(address, deadline, self._fetch(*at)))
         image.cluster_id, self._image = cluster["cluster_id"], image
-        image.follow(self._log(address, deadline, found))
+        parts = self._log(address, deadline, found, image.offset, image.epoch)
+        image.follow(record for part in parts for record in records.read(part))
         return image.copy()
+
+    def files(self, timeout: float) -> dict[str, bytes]:
+        """Return by name the files of a copy of the log, as current as `image`: the latest
+        snapshot, if there is one, and a segment with what was committed since.
+        """
+        deadline = _deadline(timeout)
+        address, at, files = self._active(deadline), (0, 0), {}
+        found = _fetched(*self._connections.ask(address, deadline, self._fetch(*at)))
+        if "snapshot" in found:
+            at = found["snapshot"]["offset"], found["snapshot"]["epoch"]
+            files[records.snapshot_name(*at)] = self._snapshot(address, deadline, *at)
+            found = _fetched(*self._connections.ask(address, deadline, self._fetch(*at)))
+        return files | {f"{at[0]:020}.log": b"".join(self._log(address, deadline, found, *at))}
 
     def unregister(self, broker: int, timeout: float) -> bool:
         """Remove a broker's registration, and the broker from each ISR that has another member.
@@ -179,37 +193,31 @@ class Controllers:
     def _fetch(self, offset: int, epoch: int) -> tuple[Request, Structure]:
         return requests.fetch(self.state.epoch, offset, epoch), schemas.FETCH
 
-    def _log(self, address: str, deadline: float, found: Values) -> Iterator[records.Record]:
-        """Yield the committed records of the fetch `found`, and of further ones up to the high
-        watermark that was confirmed. A response also has records that are not committed.
+    def _log(
+        self, address: str, deadline: float, found: Values, offset: int, epoch: int
+    ) -> Iterator[bytes]:
+        """Yield the committed batches of the fetch `found`, and of further ones up to the high
+        watermark that was confirmed. A response also has batches that are not committed.
         """
-        offset, epoch = self._image.offset, self._image.epoch
         while True:
-            start = offset
-            for record in records.read(found["records"] or b""):
-                if record.offset >= found["high_watermark"]:
-                    break
-                if record.offset > offset:
-                    raise OSError(f"the metadata log lacks offset {offset}")
-                offset, epoch = record.offset + 1, record.epoch
-                yield record
+            start, content = offset, found["records"] or b""
+            part, offset, epoch = records.below(content, found["high_watermark"], offset, epoch)
+            yield part
             if offset >= self.state.high_watermark:
                 return
             if offset <= start:
                 raise OSError(f"the active controller sends no metadata from offset {offset} on")
             found = _fetched(*self._connections.ask(address, deadline, self._fetch(offset, epoch)))
 
-    def _snapshot(
-        self, address: str, deadline: float, offset: int, epoch: int
-    ) -> list[records.Record]:
-        content = b""
+    def _snapshot(self, address: str, deadline: float, offset: int, epoch: int) -> bytes:
+        content = bytearray()
         while True:
             request = requests.fetch_snapshot(self.state.epoch, offset, epoch, len(content))
             asked = request, schemas.FETCH_SNAPSHOT
             part = _fetched(*self._connections.ask(address, deadline, asked))
             content += part["content"]
             if len(content) >= part["size"]:
-                return records.read_snapshot(content)
+                return bytes(content)
 
 
 def _deadline(timeout: float) -> float:

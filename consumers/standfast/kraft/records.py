@@ -44,22 +44,8 @@ def read(content: bytes, since: int = 0) -> Iterator[Record]:
     """Yield the records of consecutive batches, from the batch with the offset `since` on. A last
     batch that is cut short is left out.
     """
-    from google_crc32c import value as crc32c
-
-    at = 0
-    while at + _HEAD.size + _BODY.size <= len(content):
-        base, length, epoch, magic, crc = _HEAD.unpack_from(content, at)
-        if magic != _MAGIC or _LENGTH_AT + length < _HEAD.size + _BODY.size:
-            raise OSError(f"the metadata has no batch at byte {at}")
-        start, at = at + _HEAD.size, at + _LENGTH_AT + length
-        if at > len(content):
-            return
-        attributes, last, *_, count = _BODY.unpack_from(content, start)
-        if base + last < since:
-            continue
-        body = content[start:at]
-        if crc32c(body) != crc:
-            raise OSError(f"the metadata batch at offset {base} has a wrong checksum")
+    for base, _, epoch, body, _ in _batches(content, since):
+        attributes, *_, count = _BODY.unpack_from(body)
         if attributes & _COMPRESSED:
             raise OSError(f"the metadata batch at offset {base} is compressed")
         batch = Reader(body, _BODY.size)
@@ -72,6 +58,38 @@ def read(content: bytes, since: int = 0) -> Iterator[Record]:
                 yield Record(*_control(int.from_bytes(key[2:4]), value), 0, offset, epoch)
             else:
                 yield Record(*decode(value), offset, epoch)
+
+
+def below(content: bytes, limit: int, offset: int, epoch: int) -> tuple[bytes, int, int]:
+    """Return the batches that go on from `offset` and `epoch` and end before the offset `limit`,
+    with the offset and the epoch behind them.
+    """
+    size = 0
+    for base, end, written_in, _, at in _batches(content):
+        if end > limit:
+            break
+        if base > offset:
+            raise OSError(f"the metadata log lacks offset {offset}")
+        offset, epoch, size = end, written_in, at
+    return content[:size], offset, epoch
+
+
+def _batches(content: bytes, since: int = 0) -> Iterator[tuple[int, int, int, bytes, int]]:
+    """Yield of each batch its first offset, the next one, its epoch, its body and its end."""
+    from google_crc32c import value as crc32c
+
+    at = 0
+    while at + _HEAD.size + _BODY.size <= len(content):
+        base, length, epoch, magic, crc = _HEAD.unpack_from(content, at)
+        if magic != _MAGIC or _LENGTH_AT + length < _HEAD.size + _BODY.size:
+            raise OSError(f"the metadata has no batch at byte {at}")
+        start, at = at + _HEAD.size, at + _LENGTH_AT + length
+        if at > len(content):
+            return
+        if (end := base + _BODY.unpack_from(content, start)[1] + 1) > since:
+            if crc32c(body := content[start:at]) != crc:
+                raise OSError(f"the metadata batch at offset {base} has a wrong checksum")
+            yield base, end, epoch, body, at
 
 
 def read_snapshot(content: bytes) -> list[Record]:
@@ -153,6 +171,11 @@ def snapshot(records: Sequence[Record], epoch: int, ms: int) -> bytes:
         parts.append(batch(1 + at, epoch, values[at : at + _A_BATCH], ms))
     parts.append(batch(1 + len(values), epoch, [struct.pack(">hb", 0, 0)], ms, footer))
     return b"".join(parts)
+
+
+def snapshot_name(offset: int, epoch: int) -> str:
+    """The name of the file with the snapshot that ends before `offset`, in `epoch`."""
+    return f"{offset:020}-{epoch:010}.checkpoint"
 
 
 def id_text(uuid: bytes) -> str:

@@ -82,7 +82,7 @@ def write(
     records.read_snapshot(snapshot)
     if (data / FOLDER).exists():
         raise OSError(f"has a {FOLDER} already; run standfastctl restore again")
-    stage, name = data / STAGE, f"{offset:020}-{epoch:010}.checkpoint"
+    stage, name = data / STAGE, records.snapshot_name(offset, epoch)
     if stage.exists():
         shutil.rmtree(stage)
     formatted.write(data, identity)

@@ -167,6 +167,9 @@ class Quorum(Protocol):
     def tell(self, me: int, damaged: Collection[str]) -> None:
         """Tell the other brokers' gates which partitions are damaged here."""
 
+    def copy(self) -> Mapping[str, bytes]:
+        """Return by name the files of a broker's copy of the metadata as of now, if it has one."""
+
     def make_room(self, me: int, address: str, intact: bool) -> str:
         """Remove an old registration that would delay the start of broker `me` at "host:port".
         `intact`: the gate found no damage. Returns a sentence for the journal, or "". After Unknown

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 
 HOME = GUARDED.parent  # has the guardian's checkpoint, from which the others read on
 SLOW = 5.0  # seconds for one answer to a gate or a rescue
+WHOLE = 60.0  # seconds for a snapshot and the log behind it
 KNOCK = 0.5  # seconds for another broker's machine to accept or refuse a connection
 SAVE = 60.0  # seconds between two checkpoints; the log has what came since
 CHUNK = 200  # topics in one request
@@ -178,6 +179,10 @@ class KRaftQuorum:
 
     def tell(self, me: int, damaged: Collection[str]) -> None:
         """No gate waits for another: a damaged broker leaves by itself."""
+
+    def copy(self) -> dict[str, bytes]:
+        with _asking():
+            return self._controllers.files(WHOLE)
 
     def make_room(self, me: int, address: str, intact: bool) -> str:
         """Kafka refuses a new process while the old one's session lasts, even if that is fenced.

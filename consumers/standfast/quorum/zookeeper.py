@@ -76,6 +76,9 @@ class ZooKeeperQuorum:
             asked = client.create_async(f"{GATES}/{me}", content, ephemeral=True, makepath=True)
             asked.get(timeout=SLOW)
 
+    def copy(self) -> dict[str, bytes]:
+        return {}
+
     def make_room(self, me: int, address: str, intact: bool) -> str:
         """A restarted ensemble renews each old session, and a broker that finds its own
         registration exits with NodeExists.

@@ -83,7 +83,8 @@ def test_the_first_intact_broker_waits_for_no_session_and_stays_in_the_isr(hosts
     assert (hosts.gate(1), hosts.clock.now) == (0, 1000.0)
     assert (hosts.kafka.partition().isr, hosts.kafka.partition().eligible) == ((1,), (1, 2))
     assert sorted(hosts.kafka.now.brokers) == [2, 3], "Kafka can still reorder for the others"
-    assert not (hosts.data(1) / metadata_log.FOLDER).exists()
+    copy = (hosts.data(1) / metadata_log.FOLDER).iterdir()
+    assert [path.read_bytes() for path in copy] == [b"the present"]
     assert (hosts.gate(2), hosts.clock.now) == (0, 1000.0)
 
 

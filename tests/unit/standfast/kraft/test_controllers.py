@@ -106,6 +106,15 @@ def test_a_checkpoint_counts_only_if_the_log_goes_on_from_it(checkpoint, start, 
     assert (notes(image), image.cluster_id, image.default_min_isr) == (read, "ours", 2)
 
 
+@pytest.mark.parametrize("start", [0, 2, 3])
+def test_a_copy_has_the_snapshot_and_all_that_was_committed_since(start, quorum):
+    quorum.start = start
+    files = Controllers(ADDRESSES).files(5)
+    assert files.pop(f"{start:020}.log") == log(*quorum.records[start:3], offset=start)
+    snapshot = {f"{start:020}-{1:010}.checkpoint": records.snapshot(quorum.records[:start], 1, 0)}
+    assert files == (snapshot if start else {})
+
+
 def test_a_log_that_ends_before_the_high_watermark_is_an_error(quorum):
     del quorum.records[2:]
     with pytest.raises(OSError, match="no metadata from offset 2"):
