@@ -48,7 +48,8 @@ def test_two_hosts_are_destroyed(it, figure):
     """The first among them: its deploy is the one that would alter the topics."""
     destroyed = list(it.cluster.hosts)[:2]
     it.kill(*destroyed)
-    it.flows()
+    if it.cluster.witnesses:  # without them the quorum is gone too, until an operator narrows it
+        it.flows()
     began = time.monotonic()
     operator = advised(it, *destroyed)
     figure("two destroyed hosts: from the first advice to full", time.monotonic() - began)
