@@ -14,8 +14,10 @@ import yaml
 from roles.archives.operations import commands
 from standfastctl import connect
 from standfastctl.archives.archive import sha256
+from standfastctl.cluster.files.layout import DATA, METADATA, PROBE
 from standfastctl.cluster.files.render import Artifact
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.drills.deploys import Deployed, deploy
 from standfastctl.drills.hosts import unit
 from standfastctl.drills.wait import LONG
@@ -285,6 +287,24 @@ def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
     assert again.code == 0, again.last_words
     assert unit(cluster, victim, voter).state == "active"
     assert links(cluster) == was
+
+
+@pytest.mark.drill
+@pytest.mark.metadata("kraft")
+def test_empty_disks_in_a_running_cluster_are_formatted_by_a_deploy_alone(cluster: Cluster) -> None:
+    host = list(cluster.hosts)[-1]
+    servers, metas = "kafka kafka-controller", f"{DATA}/meta.properties {METADATA}/meta.properties"
+    ids = connect.run(cluster, host, f"grep cluster.id {metas}")
+    empty = f"rm -rf {DATA} {DATA}.formatted {METADATA} {METADATA}.formatted"
+    start = f"{{ systemctl start {servers} || true; }}"  # the gates refuse
+    connect.run(cluster, host, sh(f"systemctl stop {servers}", empty, start), LONG)
+    try:
+        assert not connect.run(cluster, host, sh(f"ls {metas} 2>/dev/null || true")).strip()
+    finally:
+        done = deploy(cluster.path)
+    assert done.code == 0, done.last_words
+    assert connect.run(cluster, host, f"grep cluster.id {metas}") == ids
+    connect.run(cluster, host, tool(f"standfast wait {PROBE} kafka --in-sync"), LONG)
 
 
 REFUSED: dict[str, tuple[dict[str, object], tuple[str, ...]]] = {
