@@ -317,7 +317,7 @@ def synchronised() -> bool:
 def voter(services: Collection[str]) -> dict[str, Any]:
     """Describe the data of the voter among `services`, or else of the one that has left data."""
     meta = pairs(text(CONTROLLER / "data/meta.properties"))
-    if "kafka-controller" in services or (meta and "zookeeper" not in services):
+    if "zookeeper" not in services and (meta or "kafka-controller" in services):
         home, node = CONTROLLER, meta.get("node.id", "")
         number = str(int(node) - CONTROLLER_IDS) if node.isdecimal() else node
         data = any(map(has_records, home.glob("data/__cluster_metadata-0/*")))

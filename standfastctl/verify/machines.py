@@ -111,7 +111,8 @@ def clock(cluster: Cluster, machine: Machine) -> ClockSeen:
 
 def owners(cluster: Cluster, machine: Machine) -> dict[str, str]:
     """The data directories of a host or a witness, each with whom it belongs to."""
-    found = {path: of for of in cluster.units(machine.name) for path in PLACES.get(of, ())}
+    servers = [of for of in cluster.units(machine.name) if of not in cluster.consumers]
+    found = {path: of for of in servers for path in PLACES.get(of, ())}
     if isinstance(machine, Host):
         found |= {f"{STATE}/{name}": "standfast" for name in cluster.consumers}
     return found

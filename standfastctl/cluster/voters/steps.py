@@ -62,10 +62,10 @@ def _refused(running: Collection[Voters], wanted: Voters) -> Refused | None:
         for other, at in sorted(wanted):
             if number == other:
                 why = f"voter {number} votes at {address}, and the inventory has it at {at}"
-                return Refused(why, f"give {at} a zookeeper_id that nobody had")
+                return Refused(why, f"give {at}'s voter an id that nobody had")
             if address == at:
                 why = f"{at} is voter {number}, and the inventory calls it {other}"
-                return Refused(why, f"put zookeeper_id: {number} back")
+                return Refused(why, f"give {at}'s voter the id {number} again")
     return None
 
 

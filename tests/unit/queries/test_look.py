@@ -36,6 +36,8 @@ def test_a_controller_has_data_only_with_a_record(
     (log / f"{0:020}.log").touch()
     assert look.voter([]) == bare | {"myid": "4", "voter_cluster_id": "abc"}
     assert look.voter(["zookeeper"])["voter_cluster_id"] == "abc"
+    # A ZooKeeper cluster may have a consumer of the controllers' name.
+    assert look.voter(["zookeeper", "kafka-controller"]) == look.voter(["zookeeper"])
     for name in (f"{0:020}.log", f"{70:020}-{1:010}.checkpoint"):
         (log / name).write_text("records")
         assert look.voter(["kafka-controller"])["voter_data"]
