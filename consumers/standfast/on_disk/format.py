@@ -77,7 +77,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _format(data: Path, wanted: Identity, settings: dict[str, str], kafka: Path | None) -> bool:
     """Return whether anything was written. `kafka` is given for a first controller."""
-    data.mkdir(parents=True, exist_ok=True)
+    data.mkdir(mode=0o750, parents=True, exist_ok=True)
     stage = data / STAGE
     content = sorted(path.name for path in data.iterdir() if path.name not in HARMLESS)
     staged = formatted.read(stage) if content else None  # its move was interrupted

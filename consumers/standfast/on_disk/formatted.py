@@ -62,6 +62,7 @@ def remember(data: Path, identity: Identity) -> None:
 def write(data: Path, identity: Identity) -> None:
     """Write the copy, then meta.properties. Raises OSError."""
     remember(data, identity)
+    data.mkdir(mode=0o750, exist_ok=True)
     textfile.write(data / META, identity.text())
     textfile.sync_folder(data.parent)
 

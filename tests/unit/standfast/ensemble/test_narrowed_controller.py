@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -106,3 +107,9 @@ def test_a_look_names_the_changes_that_a_last_stand_lacks(places: Places) -> Non
     assert (seen["changes"], seen["logged"]) == (["FeatureLevel at offset 11"], 11)
     assert seen["at"] is not None
     assert command.look(places, at=12)["at"] is None
+
+
+def test_a_new_machines_data_directory_is_closed_to_others(places: Places) -> None:
+    shutil.rmtree(places.home / "data")
+    command.wipe(places, True, CLUSTER)
+    assert (places.home / "data").stat().st_mode & 0o007 == 0
