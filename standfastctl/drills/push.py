@@ -16,8 +16,9 @@ from standfastctl.cluster.files.layout import PROGRAMS
 from standfastctl.lab.machine import Lab
 from standfastctl.paths import HOME
 
+# Synced, or a power cut in the next minutes leaves the programs as empty files.
 SCRIPT = f"""
-cd {PROGRAMS}/host/current && rm -f .whole && tar -C lib --no-same-owner -xf - &&
+cd {PROGRAMS}/host/current && rm -f .whole && tar -C lib --no-same-owner -xf - && sync -f lib &&
 systemctl try-restart 'standfast-*.service' 'consumer-*.service'
 """
 
