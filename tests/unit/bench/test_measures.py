@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import socket
 import time
+from collections import defaultdict
+from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -109,3 +111,20 @@ def test_a_hang_stops_the_servers_that_its_rung_names_and_no_other(monkeypatch, 
     monkeypatch.setattr(turn.Turn, "rung", lambda *given: given[-1]())
     turn.Turn(OURS, Mock(cluster=cluster), {}).single(rung, stream)
     assert [call.args[1:] for call in signal.mock_calls] == [(*of, "STOP") for of in stopped]
+
+
+def test_each_death_of_the_active_controller_counts_the_other_fenced_brokers(monkeypatch):
+    stream, site, found = Mock(), Mock(cluster=lab()), defaultdict(dict)
+    stream.seen.controller.return_value = "kafka2"
+    stream.seen.voters.serve.return_value = "witness1"
+    monkeypatch.setattr(turn, "fenced", lambda _: nullcontext({"kafka1", "kafka2"}))
+    monkeypatch.setattr(turn, "outside", nullcontext)
+    monkeypatch.setattr(turn.evidence, "settings", lambda _: {"session_ms": 0})
+    monkeypatch.setattr(turn.power, "boot", Mock())
+    monkeypatch.setattr(turn.Turn, "stream", lambda *_: nullcontext(stream))
+    monkeypatch.setattr(turn.Turn, "rung", lambda *given: given[-1]())
+    turn.Turn(KRAFT, site, found).take(1, ["all"], deaths=2)
+    killed = [call.args[0] for call in site.lab.kill.mock_calls[:4]]
+    assert killed == ["kafka2", "kafka1", "kafka3", "witness1"]
+    assert found[turn.FENCED][KRAFT][turn.FENCED] == [1, 2]
+    failover.show(found)
