@@ -52,8 +52,14 @@ consumers/standfast/quorum/elector.py:
       text: if self._controllers.heartbeat(self._me, epoch, False, ANSWER)
       becomes: if False
     - why: An election is sent only if its own replica is first.
-      text: in found.items() if self._first(image, p)}
+      text: in found.items() if self._first(image, name, p)}
       becomes: in found.items()}
+    - why: A fenced replica ahead may be active when Kafka elects.
+      text: return partition.replicas[0] == self._me
+      becomes: return election.queue(image, partition)[0] == self._me
+    - why: An eligible replica that was elected by accident may have been emptied.
+      text: "(NO_LEADER, *before.isr)"
+      becomes: "(NO_LEADER, *before.eligible)"
     - why: An election is not sent on an old image.
       text: if ready and time.monotonic() - began <= FRESH
       becomes: if ready

@@ -32,7 +32,8 @@ FRESH = 1.0  # seconds for which an image is ground for a change. With ANSWER: b
 # Seconds that the ISR's last member gets to return, as it may be starting too. They outlast a
 # change that another guardian began while the partition had a leader.
 WAIT = 3.0
-STAGGER = 1.0  # seconds more for each active replica ahead, which needs no reordering
+STAGGER = 1.0  # seconds more for each active replica ahead, so that two guardians take turns
+STUCK = 120.0  # seconds after which an unregistered replica is not taken to be starting
 LINGER = 10.0  # seconds that the note of an order stays, for a reordering that arrives late
 MOST = 1000  # partitions or notes in one request: Kafka writes at most 10,000 records for one
 
@@ -74,10 +75,13 @@ class Elector:
         """Leave out, and report, those that need a reordering which Kafka would refuse."""
         possible = []
         for name, partition in due.items():
-            first = election.queue(image, partition)[0]
-            if first == self._me or not (absent := election.unregistered(image, partition)):
+            first, absent = (
+                election.queue(image, partition)[0],
+                election.unregistered(image, partition),
+            )
+            if not absent or self._first(image, name, partition):
                 possible.append(name)
-            elif self._saying.now(f"{absent[0]} {first}", "in the way"):
+            elif self._stuck(name) and self._saying.now(f"{absent[0]} {first}", "in the way"):
                 say(
                     f"guardian: broker {self._me} cannot be elected for {name} while broker "
                     f"{absent[0]} is unregistered; start that one, or stop broker {first} "
@@ -96,10 +100,10 @@ class Elector:
             if self._controllers.heartbeat(self._me, epoch, False, ANSWER):
                 return
             image, found = self._still(due)
-            if behind := {n: p for n, p in found.items() if not self._first(image, p)}:
+            if behind := {n: p for n, p in found.items() if not self._first(image, n, p)}:
                 self._reorder(image, behind)
                 image, found = self._still(due)
-            ready = {name: p for name, p in found.items() if self._first(image, p)}
+            ready = {name: p for name, p in found.items() if self._first(image, name, p)}
             if ready and time.monotonic() - began <= FRESH:
                 self._sent |= ready
                 self._controllers.elect(list(map(election.place, ready)), True, ANSWER)
@@ -109,8 +113,16 @@ class Elector:
         found = self._electable(image)
         return image, {name: found[name] for name in due if name in found}
 
-    def _first(self, image: Image, partition: Partition) -> bool:
-        return election.queue(image, partition)[0] == self._me
+    def _first(self, image: Image, name: str, partition: Partition) -> bool:
+        """Whether Kafka will try this broker first. A fenced replica ahead of it counts: it may be
+        active by then. That risk is taken only where the order cannot be changed.
+        """
+        if self._stuck(name) and election.unregistered(image, partition):
+            return election.queue(image, partition)[0] == self._me
+        return partition.replicas[0] == self._me
+
+    def _stuck(self, name: str) -> bool:
+        return time.monotonic() - self._waiting[name] >= STUCK
 
     def _reorder(self, image: Image, behind: dict[str, Partition]) -> None:
         """Note each original order, then put this broker first."""
@@ -136,7 +148,7 @@ class Elector:
             leader = NO_LEADER if now is None else now.leader
             if leader == self._me:
                 mine.append(name)
-            elif leader not in (NO_LEADER, *before.eligible):
+            elif leader not in (NO_LEADER, *before.isr):  # an eligible one may have been emptied
                 wrong.append(f"{name} (broker {leader})")
         if wrong:
             lost = f"a replica that may lack acknowledged records was elected for {some(wrong)}"

@@ -200,12 +200,29 @@ def test_a_broker_is_not_deregistered_while_its_election_is_on_the_way(site: Sit
     assert site.deregister(2)[0]
 
 
+@pytest.mark.parametrize("gone", ["fenced", "unregistered"])
+def test_a_replica_that_starts_during_the_election_does_not_win_it(site: Site, gone: str) -> None:
+    site.cut()
+    site.kafka.fence(1)
+    if gone == "unregistered":  # as its gate leaves it, a moment before it starts
+        site.kafka.unregister(1, 1.0)
+    site.kafka.before["elect"] = lambda: site.kafka.start(1)
+    site.turns(2)
+    assert site.leader == (2 if gone == "fenced" else NO_LEADER)
+    if gone == "unregistered":
+        site.kafka.start(1)
+        site.turns(2)
+        assert site.leader == 2
+
+
+@pytest.mark.parametrize("min_isr", ["2", "3"], ids=["behind", "eligible, but perhaps emptied"])
 def test_an_election_that_hit_another_replica_is_an_alarm(
-    site: Site, capsys: pytest.CaptureFixture[str]
+    site: Site, capsys: pytest.CaptureFixture[str], min_isr: str
 ) -> None:
+    site.kafka.configure({(TOPIC, "trades"): {"min.insync.replicas": min_isr}})
     site.cut()
     site.kafka.before["elect"] = lambda: site.kafka.fence(2)
-    assert site.turns() == []
+    assert site.turns(2) == []
     assert "alarm unclean-election: " in capsys.readouterr().err
 
 
@@ -254,7 +271,7 @@ def test_an_unregistered_replica_in_the_way_is_named_with_a_remedy_that_works(
 ) -> None:
     site.cut()
     site.kafka.unregister(3, 1.0)
-    site.turns()
+    site.turns(seconds=elector.STUCK + 1)
     assert site.leader == NO_LEADER
     assert capsys.readouterr().err.count("or stop broker 1 until") == 1
     site.kafka.fence(1)
