@@ -115,7 +115,7 @@ def command(
         "witnesses": "none or two, in the same form",
         "user": "the SSH user, who needs sudo without a password (default: as ssh would choose)",
         "ssh_config": "an SSH client configuration to use in place of ~/.ssh/config",
-        "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4); it cannot be changed later",
+        "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4); fixed once deployed",
     },
     needs_inventory=False,
 )

@@ -56,7 +56,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   refill      bring what a sink lacks from the log into it
   sink        try once whether a collector's sink takes records
   topics      check topics, or create and alter them
-  wait        wait until this host's Kafka or ZooKeeper is ready
+  wait        wait until this host's broker or voter is ready
   probe       watch this host's servers, and end one that hangs
   alert       hand this host's alarms on: to a command, or a webhook
   canary      send a record through each broker, and print how long that took
@@ -66,7 +66,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   format      format the disk of a KRaft broker or controller, once
   copies      print how far this broker's copies of partitions go
   seed        read a broker's copy of KRaft's metadata, or give a controller a snapshot
-  ask         print what the cluster's Kafka and ZooKeeper say, as JSON
+  ask         print what the cluster's brokers and voters say, as JSON
   ensemble    narrow the quorum to the voters that are left, and end that
   guardian    let the last broker alive take writes alone, and end that again
   deregister  end a dead broker's session, so that the others take over at once

@@ -22,12 +22,14 @@ class Unsupported:
 class Mode:
     """`formatted`: a server does not start on an empty data folder. `static`: a broker cannot reach
     an active controller whose address is not in its file. `registrations`: a stopped broker stays
-    registered. `refused` has the commands that are not offered, by name.
+    registered. `reloads`: running servers take new certificates. `refused` has the commands that
+    are not offered, by name.
     """
 
     formatted: bool = False
     static: bool = False
     registrations: bool = False
+    reloads: bool = True
     refused: Mapping[str, Unsupported] = field(default_factory=dict)
 
 
@@ -37,6 +39,7 @@ MODES: Mapping[Metadata, Mode] = {
         formatted=True,
         static=True,
         registrations=True,
+        reloads=False,
         refused={
             "move-voter": Unsupported(
                 "Kafka has no safe way to change the voters of a static KRaft quorum",

@@ -113,12 +113,14 @@ def corrections(
     return found | {name: value for name, value in needed.items() if there.get(name) != value}
 
 
-def reachable(wanted: Mapping[str, str | None], there: Mapping[str, str]) -> bool:
+def reachable(
+    wanted: Mapping[str, str | None], there: Mapping[str, str], metadata: Metadata = "zookeeper"
+) -> bool:
     """Whether a running broker accepts these changes to its dynamic settings (`there`). For
     example, it refuses to shrink a thread pool to a quarter in one step.
     """
     return all(
-        value is None or name not in there or takes(name, there[name], value)
+        value is None or name not in there or takes(name, there[name], value, metadata)
         for name, value in wanted.items()
     )
 

@@ -99,7 +99,8 @@ def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Du
     why: Sequence[str]
     if runs != here.staged:
         apart = difference.difference(began_with, new)
-        if down or apart.restart or not difference.reachable(settings, there.settings):
+        mode = difference.mode(difference.properties(new.get(difference.SERVER, "")))
+        if down or apart.restart or not difference.reachable(settings, there.settings, mode):
             kind = "restart"
             settings = difference.corrections(new, new, there.settings, *known)
         why = ["it runs on a set that is not on the host any more"]

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from standfastctl import connect, tasks
+from standfastctl.cluster import modes
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.renewal import folder as folders
 from standfastctl.cluster.renewal.certificates import LOST, NEXT, due
@@ -40,7 +41,7 @@ from standfastctl.tasks.identity.certs import begun
 
 BEGIN = "Let new authorities be believed beside the old, and restart the consumers one by one?"
 END = "Does every application elsewhere run with its new folder? Any other is locked out."
-
+RESTARTS = "Every broker and voter restarts, one at a time; writes pause if none can be spared."
 
 LOSS = "Is every copy of the authority folder lost? A new one takes over; the consumers restart."
 
@@ -58,7 +59,10 @@ def main(retire: bool, yes: bool, lost: bool = False) -> int:
     ):
         connect.die("authority: every machine has to take part; --without is for --lost", code=2)
     again = f"standfastctl authority{' --retire' if retire else ' --lost' if lost else ''}"
-    if not tasks.may(cluster, yes, "authority", END if retire else LOSS if lost else BEGIN):
+    question = END if retire else LOSS if lost else BEGIN
+    if not modes.of(cluster).reloads:
+        question = f"{RESTARTS} {question}"
+    if not tasks.may(cluster, yes, "authority", question):
         return 1
     with (
         ending("authority", again),

@@ -41,7 +41,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     leaving = cluster.hosts[host]
     if leaving.voter_id:
         connect.die(
-            f"remove: refused: {host} has a vote, which another machine must take first "
+            f"remove: refused: {host} has a vote, and a voter's host cannot be removed "
             f"(docs/machines.md)\nnext: {modes.advice(cluster, 'move-voter')}"
         )
     plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))

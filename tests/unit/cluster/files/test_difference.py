@@ -171,4 +171,6 @@ def test_a_pool_that_was_doubled_already_is_not_quartered_at_once() -> None:
     assert not reachable(found, {"num.io.threads": "16"})
     assert reachable(found, {"num.io.threads": "8"})
     assert reachable(found, {})
+    newer = {"remote.log.reader.threads": "12"}, {"remote.log.reader.threads": "10"}
+    assert (reachable(*newer), reachable(*newer, "kraft")) == (False, True)
     assert reachable({"num.io.threads": None}, {"num.io.threads": "16"})

@@ -28,7 +28,10 @@ def put(data: Path, name: str, text: str) -> None:
 DAMAGE: dict[str, tuple[Harm, str]] = {
     "a bit of an old segment": (lambda d: flip(segment(d, 4), 70), "fails its checksum"),
     "a bit of the last batch": (lambda d: flip(segment(d, 8), -5), "fails its checksum"),
-    "the last offset": (lambda d: flip(segment(d, 8), 3 * SIZE + 6), "after offset 10 does not fit"),
+    "the last offset": (
+        lambda d: flip(segment(d, 8), 3 * SIZE + 6),
+        "after offset 10 does not fit",
+    ),
     "a lower epoch": (lambda d: flip(segment(d, 8), 3 * SIZE + 15), "does not fit"),
     "cut between batches": (lambda d: os.truncate(segment(d, 8), 2 * SIZE), "committed up to 11"),
     "cut in a batch": (lambda d: os.truncate(segment(d, 8), SIZE + 70), "committed up to 11"),
