@@ -509,6 +509,7 @@ class Cluster:
                 CONTROLLER, "KRaft", at.controller, (at.controller,), at.controller_agent, heap
             )
         every = (at.zookeeper, at.zookeeper_peer, at.zookeeper_election)
+        assert self.zookeeper  # the loader demands the section in this mode
         heap = self.zookeeper.heap
         return Quorum("zookeeper", "ZooKeeper", at.zookeeper, every, at.zookeeper_agent, heap)
 
