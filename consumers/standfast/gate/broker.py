@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     import argparse
 
 ADDRESS = "STANDFAST_BROKER"  # its own "host:port"; no option, which an older gate would refuse
-DISKS = {"zookeeper": whose, "kraft": kraft_disk}
 HEARD = 2.0  # seconds for another broker's answer; it is asked again and again
 EVERY = 1.0  # seconds between two looks
 FASTER = 5 * EVERY  # seconds past the deadline, where others change the same in-sync set
@@ -39,7 +38,8 @@ def run(args: argparse.Namespace) -> int:
     """
     everything = bool(args.whole and args.whole.exists())
     metadata, voters = connect.voters(args)
-    quorum, disk = connect.connect(metadata, voters), DISKS[metadata]
+    quorum = connect.connect(metadata, voters)
+    refusal = (kraft_disk if metadata == "kraft" else whose).refusal  # by the broker's own mode
     data, faults = Data(args.data), dict[str, Fault]()
 
     def ask() -> Seen:
@@ -51,11 +51,12 @@ def run(args: argparse.Namespace) -> int:
             unknown = f"{quorum.title} does not say which copies are in sync ({seen})"
             say(f"gate: {unknown}: no start yet", 4)
             return 1
-        if not (why := disk.refusal(args.data, args.broker_id, seen)):
+        if not (why := refusal(args.data, args.broker_id, seen)):
             faults = _faults(data, args.broker_id, seen, everything)
             # The deadline begins here: reading the data may have taken long.
             why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
         if not why:
+            disk = kraft_disk if seen.controlled else whose  # by the quorum that rules
             disk.prepare(args.data, args.broker_id, ask, faults.keys(), quorum.copy())
         why = why or _mended(data, args, faults.values())
         address = "" if why else os.environ.get(ADDRESS, "")

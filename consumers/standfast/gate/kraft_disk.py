@@ -30,7 +30,7 @@ def refusal(data: Path, me: int, seen: Seen) -> str:
         return f"another process runs on {data}; stop it first"
     if not (data.is_dir() and any(path.name not in HARMLESS for path in data.iterdir())):
         return f"{data} is not formatted; mount its disk, or if that is lost: standfastctl replace"
-    identity = formatted.read(data) or formatted.remembered(data)
+    identity = formatted.read(data) or formatted.inherited(data) or formatted.remembered(data)
     if identity is None:
         why = f"{data / META} cannot be read, nor its copy"
         return f"{why}; move the content of {data} away, then: standfastctl replace"
@@ -58,6 +58,7 @@ def prepare(
     """
     # Read anew: a doubt must date from after the broker left the ISR, or that ISR would lift it.
     seen, before = ask(), kept.doubts(data)
+    data.mkdir(mode=0o750, exist_ok=True)  # a broker in ZooKeeper mode may have none yet
     doubts, unnamed = {}, {}
     for name, state in seen.states.items():
         if me not in state.replicas:
@@ -77,7 +78,9 @@ def prepare(
         kept.vouch(data, doubts)
     for file, content in unnamed.items():
         textfile.write(file, content)
-    if formatted.read(data) is None and (identity := formatted.remembered(data)):
+    if identity := formatted.inherited(data):
+        formatted.write(data, identity)
+    elif formatted.read(data) is None and (identity := formatted.remembered(data)):
         formatted.write(data, identity)
         say(f"gate: {data / META} was damaged, and is written anew from its copy", 4)
     # The broker's copy of the metadata log is a cache, and never flushed. It may be torn, or ahead

@@ -5,9 +5,11 @@ An empty ZooKeeper would let any copy lead, and have the first broker give the c
 
 from __future__ import annotations
 
+import shutil
 from typing import TYPE_CHECKING
 
-from standfast.on_disk import small_files
+from standfast.on_disk import formatted, metadata_log, small_files
+from standfast.quorum import kept
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
@@ -28,7 +30,13 @@ def prepare(
     damaged: Collection[str],
     copy: Mapping[str, bytes],
 ) -> None:
-    """With ZooKeeper the directory needs nothing but its replicas."""
+    """Remove what is left of a migration that was taken back: a second one must not believe it.
+    Raises OSError.
+    """
+    (data / kept.INTACT).unlink(missing_ok=True)
+    if (data / metadata_log.FOLDER).exists():
+        shutil.rmtree(data / metadata_log.FOLDER)
+    formatted.for_zookeeper(data)
 
 
 def stranger(data: Path, known: str) -> str:

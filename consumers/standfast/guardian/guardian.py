@@ -26,7 +26,7 @@ from standfast.errors import UserError
 from standfast.guardian.decide import BELIEF, dead, decide
 from standfast.guardian.log import Log
 from standfast.metrics.text import publish, sample
-from standfast.quorum.connect import checked, connect
+from standfast.quorum.connect import checked, connect, of_both
 from standfast.quorum.interface import PATIENCE, Action, Local, Quorum, Record, Sight, Unknown
 from standfast.servers import questions
 from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, notify, say
@@ -44,8 +44,9 @@ QUIET = 15.0  # seconds without a quorum that are not worth a line: it boots, or
 class Config:
     """guardian.toml. `brokers`: every broker's "host:port", by id. `flush`: whether every broker
     flushes each record anyway. `started`: a file that each start of this host's broker rewrites.
-    `shown`: a file that exists while a last stand lasts. The voters are in `zookeeper` or in
-    `controllers`; this host's comes first, as it lives as long as this host's broker does.
+    `shown`: a file that exists while a last stand lasts. The voters are in `zookeeper`, in
+    `controllers`, or during a migration in both; this host's comes first, as it lives as long as
+    this host's broker does.
     """
 
     broker_id: int
@@ -78,16 +79,14 @@ def run(args: argparse.Namespace) -> int:
 
 def _connect(config: Config, place: str) -> Quorum:
     """Return the quorum that the file at `place` names. Raises UserError."""
-    if bool(config.zookeeper) == bool(config.controllers):
-        raise UserError(place, "should name the voters either in zookeeper or in controllers")
+    given = {"zookeeper": config.zookeeper, "kraft": config.controllers}
+    named = {mode: checked(mode, at, place) for mode, at in given.items() if at}
+    metadata, voters = of_both(named, f"{place}: zookeeper or controllers")
     if (me := config.broker_id) not in config.brokers:
         raise UserError(f"{place}: brokers", f"lacks this host's broker, {me}")
     home, min_isr = config.journal.parent, config.min_insync_replicas
     local = Local(me, config.brokers[me], config.data, home, min_isr, config.flush)
-    metadata = "kraft" if config.controllers else "zookeeper"
-    return connect(
-        metadata, checked(metadata, config.controllers or config.zookeeper, place), local
-    )
+    return connect(metadata, voters, local)
 
 
 class Guardian:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
+from hashlib import sha256
 from typing import TYPE_CHECKING, Any
 
 from standfast.kraft.image import Image
@@ -18,10 +19,14 @@ _SECRET = re.compile(r"(password|secret|sasl\.jaas\.config|ssl\.keystore\.key)$"
 
 @dataclass
 class Summary(Image):
-    """An image that also has the ACLs and the quotas."""
+    """An image that also has the ACLs, the quotas, a digest of each password by user and mechanism,
+    and the next producer id.
+    """
 
     acls: dict[bytes, Values] = field(default_factory=dict)
     quotas: dict[str, Values] = field(default_factory=dict)
+    passwords: dict[tuple[str, int], str] = field(default_factory=dict)
+    producer_id: int = 0
 
     def apply(self, record: Record) -> None:
         super().apply(record)
@@ -35,6 +40,12 @@ class Summary(Image):
             self.quotas[name] = of
             if of.pop("remove"):
                 del self.quotas[name]
+        elif record.kind == "UserScramCredential":
+            self.passwords[of["name"], of["mechanism"]] = sha256(of["stored_key"]).hexdigest()
+        elif record.kind == "RemoveUserScramCredential":
+            self.passwords.pop((of["name"], of["mechanism"]), None)
+        elif record.kind == "ProducerIds":
+            self.producer_id = of["next"]
 
     def content(self) -> dict[str, Any]:
         """As a JSON object. Backups store it, so later releases must still read it."""

@@ -35,6 +35,7 @@ FEATURES = {
     "share.version": 0,
     "streams.version": 0,
 }
+MIGRATES, MIGRATION_VERSION = "zookeeper.metadata.migration.enable", "3.9-IV0"  # the brokers' own
 JAVA = Path("/opt/standfast/bin/java")
 QUICK = (  # the tool prints its errors itself, so Log4j need not be set up
     "-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
@@ -81,7 +82,8 @@ def _format(data: Path, wanted: Identity, settings: dict[str, str], kafka: Path 
     stage = data / STAGE
     content = sorted(path.name for path in data.iterdir() if path.name not in HARMLESS)
     staged = formatted.read(stage) if content else None  # its move was interrupted
-    there = formatted.read(data) or staged or (formatted.remembered(data) if content else None)
+    there = formatted.read(data) or formatted.inherited(data) or staged
+    there = there or (formatted.remembered(data) if content else None)
     if there and there[:2] != wanted[:2]:
         raise Failure(
             str(data),
@@ -114,11 +116,14 @@ def _bootstrap(stage: Path, cluster: str, settings: dict[str, str], kafka: Path)
     file = stage / "format.properties"
     staged = settings | {"log.dirs": str(stage), "metadata.log.dir": str(stage)}
     file.write_text("".join(f"{key}={value}\n" for key, value in staged.items()), encoding="utf-8")
+    levels = [f"--release-version={METADATA_VERSION}"]
+    levels += [f"--feature={name}={level}" for name, level in FEATURES.items()]
+    if settings.get(MIGRATES) == "true":
+        levels = [f"--release-version={MIGRATION_VERSION}"]
     command = [
         str(JAVA) if JAVA.exists() else "java", *QUICK, "-cp", f"{kafka}/libs/*",
         "kafka.tools.StorageTool", "format", f"--config={file}", f"--cluster-id={cluster}",
-        f"--release-version={METADATA_VERSION}",
-        *(f"--feature={name}={level}" for name, level in FEATURES.items()),
+        *levels,
     ]  # fmt: skip
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=TOOL)

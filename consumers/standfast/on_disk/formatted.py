@@ -47,6 +47,19 @@ def read(data: Path) -> Identity | None:
     return _parsed(data / META)
 
 
+def inherited(data: Path) -> Identity | None:
+    """Parse the meta.properties of a broker that comes from ZooKeeper mode; None for any other."""
+    return _parsed(data / META, "0", "broker.id")
+
+
+def for_zookeeper(data: Path) -> None:
+    """The reverse: a broker in ZooKeeper mode starts only on version 0. Raises OSError."""
+    if found := read(data):
+        ids = f"cluster.id={found.cluster}\nbroker.id={found.node}\ndirectory.id={found.directory}"
+        textfile.write(data / META, f"version=0\n{ids}\n")
+    copy_of(data).unlink(missing_ok=True)
+
+
 def remembered(data: Path) -> Identity | None:
     """Parse the copy; None if it is missing or damaged."""
     found = _parsed(copy_of(data))
@@ -67,10 +80,10 @@ def write(data: Path, identity: Identity) -> None:
     textfile.sync_folder(data.parent)
 
 
-def _parsed(path: Path) -> Identity | None:
+def _parsed(path: Path, version: str = "1", node: str = "node.id") -> Identity | None:
     found = properties(path) or {}
     try:
-        identity = Identity(found["cluster.id"], int(found["node.id"]), found["directory.id"])
+        identity = Identity(found["cluster.id"], int(found[node]), found["directory.id"])
     except KeyError:
         return None
-    return identity if found.get("version") == "1" and len(identity.directory) == 22 else None
+    return identity if found.get("version") == version and len(identity.directory) == 22 else None

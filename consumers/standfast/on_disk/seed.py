@@ -1,6 +1,7 @@
-"""For `standfastctl restore` on KRaft: read what a broker remembers, and give a controller a log.
+"""For `standfastctl restore` and `migrate`: read a metadata log on disk, or give a controller one.
 
 standfast seed read     print a summary of this broker's copy of the metadata log, as JSON
+standfast seed states   print the partitions' states in a stopped controller's log, as JSON
 standfast seed write    format a controller that has no log with the snapshot on standard input
 """
 
@@ -12,7 +13,7 @@ import shutil
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
 from standfast.errors import Failure
@@ -34,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast seed`."""
     steps = parser.add_subparsers(dest="step", required=True)
     reads, writes = steps.add_parser("read"), steps.add_parser("write")
-    for step in (reads, writes):
+    for step in (reads, steps.add_parser("states"), writes):
         step.add_argument("--data", required=True, type=Path, metavar="DIR")
     writes.add_argument("--cluster-id", required=True, metavar="ID", help="write --cluster-id=ID")
     writes.add_argument("--id", required=True, type=int, help="the controller's node id")
@@ -47,12 +48,33 @@ def run(args: argparse.Namespace) -> int:
     try:
         if args.step == "read":
             print(json.dumps(remembered(args.data).content()))
+        elif args.step == "states":
+            print(json.dumps(states(args.data)))
         else:
             identity = formatted.Identity.new(args.cluster_id, args.id)
             write(args.data, identity, sys.stdin.buffer.read(), args.offset, args.epoch)
     except OSError as error:
         raise Failure(str(error.filename or args.data), error.strerror or str(error)) from error
     return 0
+
+
+def states(data: Path) -> dict[str, Any]:
+    """What ZooKeeper must have of this log before it takes over again. Raises OSError if the log is
+    missing or damaged.
+    """
+    if fault := metadata_log.read(data / FOLDER).fault:
+        raise OSError(fault)
+    found = remembered(data)
+    return {
+        "end": [found.epoch, found.offset],
+        "producer_id": found.producer_id,
+        "notes": sorted(found.notes),
+        "partitions": {
+            f"{name}-{number}": [p.leader, sorted(p.isr), p.partition_epoch]
+            for name, topic in found.topics.items()
+            for number, p in topic.partitions.items()
+        },
+    }
 
 
 def remembered(data: Path) -> Summary:

@@ -244,9 +244,8 @@ def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
             Unregistered(one.server, one.running, client().image),
             Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
         ]
-    return (
-        [*found, Certificates(None, unchanging=[*host.servers.values()])] if identity() else found
-    )
+    unchanging = [one for one in host.servers.values() if one.kind != "zookeeper"]
+    return [*found, Certificates(None, unchanging=unchanging)] if identity() else found
 
 
 def _serves(server: Server, address: str, timeout: float) -> bool:

@@ -9,18 +9,19 @@ from standfast.errors import UserError
 
 if TYPE_CHECKING:
     import argparse
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from standfast.quorum.interface import Local, Quorum
 
 SESSION = 6.0  # seconds of a ZooKeeper session
 GUARDIANS = 3.0  # the same of a guardian; a server that died silently is left after two thirds
+MIGRATING = "migrating"
 SHAPES = {"zookeeper": ("host:port", r".+:\d+"), "kraft": ("id@host:port", r"\d+@.+:\d+")}
 
 
 def connect(metadata: str, voters: Sequence[str], local: Local | None = None) -> Quorum:
-    """Return a client of the quorum; it connects at first use. `metadata` is as in the inventory.
-    Put the local one of the `voters` first. Only a guardian gives `local`.
+    """Return a client of the quorum; it connects at first use. `metadata` is as in the inventory,
+    or MIGRATING with both kinds of `voters`. Put the local one first. A guardian gives `local`.
     """
     # Imported late: `deregister` has a fraction of a second.
     if metadata == "kraft":
@@ -29,22 +30,39 @@ def connect(metadata: str, voters: Sequence[str], local: Local | None = None) ->
         return KRaftQuorum(voters, local)
     from standfast.quorum.zookeeper import ZooKeeperQuorum
 
-    return ZooKeeperQuorum(voters, GUARDIANS if local else SESSION)
+    zookeeper = ZooKeeperQuorum(
+        [v for v in voters if "@" not in v], GUARDIANS if local else SESSION
+    )
+    if metadata != MIGRATING:
+        return zookeeper
+    from standfast.quorum.migrating import MigratingQuorum
+
+    return MigratingQuorum(zookeeper, connect("kraft", [v for v in voters if "@" in v], local))
 
 
 def add_voters(parser: argparse.ArgumentParser) -> None:
-    """Add the options that name the voters, of which one is required."""
-    either = parser.add_mutually_exclusive_group(required=True)
+    """Add the options that name the voters: one of them, or during a migration both."""
     first = "the ensemble; the first one is asked first: put the local one there"
-    either.add_argument("--zookeeper", metavar="HOST:PORT,…", help=first)
-    either.add_argument("--controllers", metavar="ID@HOST:PORT,…", help="all of KRaft's voters")
+    parser.add_argument("--zookeeper", metavar="HOST:PORT,…", help=first)
+    parser.add_argument("--controllers", metavar="ID@HOST:PORT,…", help="all of KRaft's voters")
 
 
 def voters(args: argparse.Namespace) -> tuple[str, list[str]]:
     """Return the mode and the voters that the options name. Raises UserError."""
-    if args.zookeeper is not None:
-        return "zookeeper", checked("zookeeper", args.zookeeper.split(","), "--zookeeper")
-    return "kraft", checked("kraft", args.controllers.split(","), "--controllers")
+    given = (
+        ("zookeeper", args.zookeeper, "--zookeeper"),
+        ("kraft", args.controllers, "--controllers"),
+    )
+    named = {mode: checked(mode, at.split(","), key) for mode, at, key in given if at is not None}
+    return of_both(named, "--zookeeper or --controllers")
+
+
+def of_both(named: Mapping[str, Sequence[str]], place: str) -> tuple[str, list[str]]:
+    """Return `connect`'s arguments for the voters of one mode or both. Raises UserError."""
+    if not named:
+        raise UserError(place, "is missing: name the voters")
+    mode = MIGRATING if len(named) > 1 else next(iter(named))
+    return mode, [at for of in named.values() for at in of]
 
 
 def checked(metadata: str, voters: Sequence[str], place: str) -> list[str]:

@@ -34,19 +34,20 @@ class ZooKeeperQuorum:
         self._seen = Seen()
 
     @cached_property
-    def _client(self) -> KazooClient:
+    def client(self) -> KazooClient:
+        """The session."""
         client = clients.zookeeper(self._servers, timeout=self._session, steadfast=True)
         client.start_async()
         return client
 
     @cached_property
     def _registry(self) -> Registry:
-        return Registry(self._client)
+        return Registry(self.client)
 
     def close(self) -> None:
-        if "_client" in vars(self):
-            self._client.stop()
-            self._client.close()
+        if "client" in vars(self):
+            self.client.stop()
+            self.client.close()
 
     def look(self) -> Sight:
         return self._registry.look()
@@ -89,9 +90,9 @@ class ZooKeeperQuorum:
         """
         try:
             if intact and me in self._seen.brokers:
-                brokers = map(_address, _nodes(self._client, "/brokers/ids").values())
+                brokers = map(_address, _nodes(self.client, "/brokers/ids").values())
                 if not any(map(deregister.may_live, brokers)):
-                    return deregister.remove(self._client, me, address, time.time())[1]
+                    return deregister.remove(self.client, me, address, time.time())[1]
         except registered.errors() as error:
             say(f"gate: broker {me} stays registered until its session ends: {error!r}", 4)
         return ""
@@ -123,10 +124,10 @@ class ZooKeeperQuorum:
     @contextmanager
     def _asking(self) -> Iterator[KazooClient]:
         """Yield the client once it is connected, and turn its errors into Unknown."""
-        if not any(self._client.connected for _ in turns(SLOW, 0.01)):
+        if not any(self.client.connected for _ in turns(SLOW, 0.01)):
             raise Unknown("not connected to any that serves")
         try:
-            yield self._client
+            yield self.client
         except registered.errors() as error:
             raise Unknown(str(error) or type(error).__name__) from error
 

@@ -7,7 +7,8 @@ SSH alone, `standfast ask` prints the same on one of them. What is asked, and of
      "voters": {"kafka1": "198.18.0.11:2181"}, "brokers": {"kafka1": "198.18.0.11:9092"},
      "ids": {"kafka1": 1}, "groups": {"collector": ["trades"]}}
 
-With "metadata": "kraft" the voters are controllers, each as "ID@HOST:PORT".
+With "metadata": "kraft" the voters are controllers, each as "ID@HOST:PORT". During a migration
+"beside" is such a request for the other quorum's voters, and its answer has the same key.
 
 Each answer is what was seen (cluster/observed/snapshot.py says of which shape), or {"complaint":
 why not}. A complaint that begins with UNSEEN says only that the wait ended too early to tell.
@@ -60,6 +61,7 @@ def servers(
     deadline = seconds if isinstance(seconds, Deadline) else Deadline(seconds)
     parts, metadata = set(of["parts"]), of.get("metadata", "zookeeper")
     quorum = BY_METADATA[metadata]
+    beside = begun(lambda: servers(of["beside"], deadline.limit)) if "beside" in of else None
 
     def of_server(question: Callable[[str, float], Answer], name: str, address: str) -> Answer:
         # The deadline decides when silence counts: this time-out only ends the thread.
@@ -154,7 +156,7 @@ def servers(
             found[part] = answer
     if "voters" in found:
         found["voters"] = quorum.together(found["voters"])
-    return found
+    return found | ({"beside": beside.result().get("voters", {})} if beside else {})
 
 
 def begun(question: Callable[[], Answer]) -> Future[Answer]:

@@ -89,7 +89,8 @@ def read(path: Path) -> Host:
         raise UserError(f"{path}: interval", f"should be seconds above 0, is {host.interval:g}")
     if host.metadata not in VOTERS:
         raise UserError(f"{path}: metadata", f"should be {' or '.join(VOTERS)}")
-    if foreign := set(kinds) - {VOTERS[host.metadata], "kafka"}:
+    foreign = set(kinds) - {VOTERS[host.metadata], "kafka"}
+    if foreign and VOTERS[host.metadata] not in kinds:  # during a migration a machine has both
         raise UserError(f"{path}: {foreign.pop()}", f'does not go with metadata "{host.metadata}"')
     if "kafka" in servers and servers["kafka"].broker_id is None:
         raise UserError(f"{path}: kafka.broker_id", "is missing")

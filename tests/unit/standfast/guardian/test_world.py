@@ -44,7 +44,7 @@ class ZooKeeper:
 
     def quorum(self) -> Any:
         made = ZooKeeperQuorum([], 0.0)
-        made._client = Client(self.tree)
+        made.client = Client(self.tree)
         return made
 
     def create(self, topic: str, replicas: Sequence[int], own: dict[str, str]) -> None:
