@@ -69,16 +69,16 @@ if managed:
 if walled:
     identity.configure()
 
-on_kraft = connect.cluster().metadata == "kraft"
 if "voter" in host.groups and part() in (Part.SERVICES, Part.ALL):
-    (kraft if on_kraft else zookeeper).configure()
-    voters.start()
+    for service, of in connect.cluster().quorums.items():  # both, during a migration
+        (zookeeper if service == "zookeeper" else kraft).configure()
+        voters.start(of.quorum)
 
 if "node" in host.groups and part() is not Part.FILES:
     aides.start()
 
 if "kafka" in host.groups and part() is not Part.FILES:
-    if on_kraft:
+    if connect.cluster().broker_mode == "kraft":
         kraft.format_broker()
     kafka.start()
     if part() is Part.ALL:

@@ -23,7 +23,7 @@ def _hosts(machines):
 node = _hosts(_cluster.nodes)
 kafka = _hosts(_cluster.hosts)
 voter = _hosts(_cluster.voters)
-zookeeper = voter if _cluster.metadata == "zookeeper" else []
+zookeeper = voter if "zookeeper" in _cluster.quorums else []
 database = _hosts(_cluster.databases)
 monitor = _hosts(_cluster.monitors)
 producer = _hosts(_cluster.producers)

@@ -115,7 +115,7 @@ def command(
         "witnesses": "none or two, in the same form",
         "user": "the SSH user, who needs sudo without a password (default: as ssh would choose)",
         "ssh_config": "an SSH client configuration to use in place of ~/.ssh/config",
-        "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4); fixed once deployed",
+        "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4)",
     },
     needs_inventory=False,
 )
@@ -608,6 +608,37 @@ def secure(
     from standfastctl.tasks.secure import secure
 
     return secure.main(close, back, dry, yes, wait)
+
+
+@command(
+    Group.MACHINES,
+    {
+        "finalize": "finish: stop ZooKeeper for good, and put its data aside",
+        "back": "go back to ZooKeeper; impossible after --finalize",
+        "dry": "show the current stage, run the checks, and change no machine",
+        "recipient": "encrypt the backup that it takes first, as `backup` does",
+        "accept_differences": "go on although topics, rules or positions changed meanwhile",
+    },
+)
+def migrate(
+    _: Context,
+    finalize: bool = False,
+    back: bool = False,
+    dry: bool = False,
+    yes: bool = False,
+    wait: int = 180,
+    recipient: str = "",
+    accept_differences: bool = False,
+) -> int:
+    """Move a running cluster from ZooKeeper to KRaft.
+
+    The inventory needs `metadata: kraft` beside its `zookeeper`. Each stage is a deploy and a roll.
+    It pauses once the brokers run in KRaft mode, with the way back still open. Run it again to
+    resume.
+    """
+    from standfastctl.tasks.migration.migrate import Options, main
+
+    return main(Options(finalize, back, dry, yes, wait, recipient, accept_differences))
 
 
 @command(

@@ -38,9 +38,9 @@ def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
         wanted[artifacts.agent] = agent_archive()
     if cluster().native_crypto(host.name):
         wanted[artifacts.crypto] = crypto_archive(machine)
-    if host.name in cluster().voters:
-        server = cluster().zookeeper or cluster().kafka
-        wanted[artifacts.of(cluster().quorum.service)] = server.archive
+    for service in cluster().quorums if host.name in cluster().voters else ():
+        own = cluster().zookeeper if service == "zookeeper" else None
+        wanted[artifacts.of(service)] = (own or cluster().kafka).archive
     if isinstance(roles.machine(), Host):
         wanted[artifacts.kafka] = cluster().kafka.archive
         for consumer in cluster().consumers.values():

@@ -9,6 +9,7 @@ import roles
 from roles.sets.facts import read
 from roles.sets.operations import activate
 from standfastctl.cluster.files.layout import PROBE
+from standfastctl.cluster.model import Quorum
 from standfastctl.cluster.recovery.under_way import narrowed
 from standfastctl.connect import cluster
 
@@ -19,8 +20,8 @@ def is_narrowed() -> bool:
 
 
 @deploy("Start the voters")
-def start() -> None:
-    quorum = cluster().quorum
+def start(quorum: Quorum | None = None) -> None:
+    quorum = quorum or cluster().quorum
     wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline 90"
     activate(
         name=f"Start {quorum.title}, and wait until it serves",

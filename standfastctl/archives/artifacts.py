@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import hashlib
 import platform
+import re
 from functools import cache
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from standfastctl.cluster.settings.protocol import FIRST, PROTOCOL, is_older, ne
 from standfastctl.paths import PROJECT
 
 KEPT = 12  # hexadecimal digits of a SHA-256 in a folder's name
+MIGRATES = re.compile(r"3\.9\.(?![01]$)\d+")  # earlier ones hang: KAFKA-18345, -19294 and -19480
 
 
 def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
@@ -29,8 +31,9 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
     The folder of a host's Python libraries is named after their sources, not after their bytes. The
     bytes differ from one version of Python to the next, and the same unit must serve on each.
     """
-    kafka = _inspected(cluster.kafka, "kafka", build, servers.KAFKA[cluster.metadata])
-    _fits(kafka, cluster)
+    pom = servers.KAFKA["kraft" if cluster.kafka4 else "zookeeper"]
+    kafka = _inspected(cluster.kafka, "kafka", build, pom)
+    _fits(kafka, cluster, servers.place(pom))
     voters = _inspected(cluster.zookeeper, "zookeeper", build) if cluster.zookeeper else kafka
     protocol = cluster.kafka.settings.get(PROTOCOL, "")
     if protocol and is_older(newest(kafka.version), protocol):
@@ -51,20 +54,23 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
     )
 
 
-def _fits(kafka: Layout, cluster: Cluster) -> None:
+def _fits(kafka: Layout, cluster: Cluster, ours: Path) -> None:
     """Raise BuildError unless this Kafka has the major version of the cluster's mode, and knows
     its metadata version.
     """
-    ours = servers.place(servers.KAFKA[cluster.metadata])
     major = ours.name.removeprefix("kafka-").partition(".")[0]
-    least = cluster.controller.metadata_version or FIRST
-    if not kafka.version.startswith(f"{major}."):
+    least = cluster.controller.metadata_version or (FIRST if cluster.kafka4 else "3.9")
+    remedy = f"name build/dist/{ours.name} as kafka.archive"
+    migrates = cluster.migrating or (cluster.metadata == "kraft" and cluster.zookeeper)
+    if migrates and not MIGRATES.fullmatch(kafka.version):
+        needs = "a migration needs Kafka 3.9.2 or a later 3.9"
+        remedy += "; for a cluster that is on KRaft, take `zookeeper` out of the inventory instead"
+    elif not kafka.version.startswith(f"{major}."):
         needs = f"Standfast runs Kafka {major} on {cluster.quorum.title}"
-    elif cluster.metadata == "kraft" and is_older(newest(kafka.version), least):
+    elif (cluster.kafka4 or migrates) and is_older(newest(kafka.version), least):
         needs = f"metadata version {least} needs Kafka {least} or newer"
     else:
         return
-    remedy = f"name build/dist/{ours.name} as kafka.archive"
     raise BuildError(str(kafka.path), f"is Kafka {kafka.version}, and {needs}: {remedy}")
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
 from typing import Annotated, ClassVar, Literal, TypeVar, get_args
@@ -19,7 +19,7 @@ from standfastctl.cluster import fields, networking
 CONTROLLER = "kafka-controller"  # the voters' service with KRaft
 CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this: no broker has it
 # Standfast's services, each with its unit, in the order in which a roll takes them. A cluster has
-# one of the first two.
+# one of the first two, and both while it migrates.
 UNITS = {
     "zookeeper": "zookeeper.service",
     CONTROLLER: "kafka-controller.service",
@@ -412,6 +412,35 @@ class Securing:
     back: bool = False
 
 
+class Phase(IntEnum):
+    """How far a cluster is between ZooKeeper and KRaft. cluster/migration/ has the details."""
+
+    ZOOKEEPER = 0
+    CONTROLLERS = 1
+    COPY = 2
+    BROKERS = 3
+    FINAL = 4
+    KRAFT = 5
+
+
+@dataclass(frozen=True)
+class Migrating:
+    """Where `standfastctl migrate` has brought a cluster, and whether it came from above."""
+
+    phase: Phase
+    back: bool = False
+
+    @property
+    def under_way(self) -> bool:
+        """Whether the cluster is between the two modes."""
+        return Phase.ZOOKEEPER < self.phase < Phase.KRAFT
+
+    @property
+    def both(self) -> bool:
+        """Whether both quorums are to run. On the way back the controllers stop first."""
+        return Phase.CONTROLLERS + self.back <= self.phase <= Phase.BROKERS
+
+
 @dataclass(frozen=True)
 class Quorum:
     """The voters that hold Kafka's metadata. `service` names their set, user and identity, and
@@ -449,10 +478,11 @@ class Cluster:
     `warnings` maps a path to what is wrong there although an earlier release accepted it: a running
     cluster goes on with it, and no deploy introduces it (cluster/plan/tolerated.py).
 
-    Three fields do not come from the inventory. `without` names the machines that an operator calls
+    Four fields do not come from the inventory. `without` names the machines that an operator calls
     down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
     of voters that `fab move-voter` is about to stop: the others' firewalls still let them in.
     `securing` is the stage of `fab secure`: `ports.kafka` is then the port of our own clients.
+    `migrating` is that of `standfastctl migrate`: `metadata` then names the quorum to ask.
     """
 
     path: Path
@@ -486,6 +516,37 @@ class Cluster:
     metadata: Metadata = "zookeeper"
     controller: Controller = field(default_factory=Controller)
     voter_key: str = "zookeeper_id"  # the inventory's name for `voter_id`, for messages
+    migrating: Migrating | None = None
+
+    @property
+    def phase(self) -> Phase:
+        """The cluster's stage between ZooKeeper and KRaft."""
+        if self.migrating:
+            return self.migrating.phase
+        return Phase.KRAFT if self.metadata == "kraft" else Phase.ZOOKEEPER
+
+    @property
+    def broker_mode(self) -> Metadata:
+        """The mode that the brokers' files ask for."""
+        return "kraft" if self.phase >= Phase.BROKERS else "zookeeper"
+
+    @property
+    def kafka4(self) -> bool:
+        """Whether the servers run Kafka 4. Only 3.9 can migrate."""
+        return self.metadata == "kraft" and not (self.migrating or self.zookeeper)
+
+    @property
+    def beside(self) -> Cluster | None:
+        """While two quorums run: the same cluster, with the other one as its `quorum`."""
+        if not (self.migrating and self.migrating.both):
+            return None
+        return replace(self, metadata="zookeeper" if self.metadata == "kraft" else "kraft")
+
+    @property
+    def quorums(self) -> dict[str, Cluster]:
+        """By each voters' service, the cluster that has it as its `quorum`; ZooKeeper first."""
+        views = {of.quorum.service: of for of in (self, self.beside) if of}
+        return {service: views[service] for service in UNITS if service in views}
 
     @property
     def stage(self) -> Stage:
@@ -599,13 +660,13 @@ class Cluster:
     @property
     def services(self) -> list[str]:
         """Every service by name, in the order in which a roll takes them."""
-        return [self.quorum.service, "kafka", *AIDES, *self.consumers]
+        return [*self.quorums, "kafka", *AIDES, *self.consumers]
 
     def units(self, machine: str) -> dict[str, str]:
         """Return a node's or a producer's units by service, in a roll's order; {} for others."""
         if machine in self.producers:
             return {"alert": UNITS["alert"], "metrics": UNITS["metrics"], RELAY: RELAY_UNIT}
-        voter = {self.quorum.service: self.quorum.unit} if machine in self.voters else {}
+        voter = {name: UNITS[name] for name in self.quorums} if machine in self.voters else {}
         if machine in self.witnesses:
             return voter | {name: UNITS[name] for name in AIDES if name in WITNESSED}
         if machine not in self.hosts:
@@ -615,12 +676,13 @@ class Cluster:
 
     def agents(self, machine: str) -> dict[str, int]:
         """The port of each JMX agent of a machine, by its server."""
-        ports = {"kafka": self.ports.kafka_agent, self.quorum.service: self.quorum.agent}
+        ports = {"kafka": self.ports.kafka_agent}
+        ports |= {service: of.quorum.agent for service, of in self.quorums.items()}
         return {of: n for of, n in ports.items() if self.metrics.jmx and of in self.units(machine)}
 
     def native_crypto(self, machine: str) -> list[str]:
         """The servers of a machine that speak TLS, and do so with the native crypto provider."""
-        since = {"kafka": Stage.BROKERS_ACCEPT, self.quorum.service: Stage.VOTERS_ACCEPT}
+        since = {"kafka": Stage.BROKERS_ACCEPT, **dict.fromkeys(self.quorums, Stage.VOTERS_ACCEPT)}
         if not (self.security and self.security.native_crypto):
             return []
         return [of for of in since if of in self.units(machine) and self.stage >= since[of]]
@@ -656,8 +718,11 @@ class Cluster:
 
     @property
     def voter_ports(self) -> tuple[int, ...]:
-        """Where the voters listen; the port for clients comes first."""
-        return self.quorum.ports
+        """Where the voters listen; the port for clients comes first. ZooKeeper outlasts its files
+        at the end of a migration.
+        """
+        other = replace(self, metadata="zookeeper") if self.phase == Phase.FINAL else self.beside
+        return self.quorum.ports + (other.quorum.ports if other else ())
 
     def passwords(self) -> dict[str, str]:
         """The passwords themselves. Raises OSError, with a sentence, where one cannot be read."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:  # commands.py imports this module before any inventory is loaded
@@ -53,12 +53,31 @@ MODES: Mapping[Metadata, Mode] = {
         },
     ),
 }
-LIMITED = frozenset(name for mode in MODES.values() for name in mode.refused)
+_ENDS = "standfastctl migrate --dry says how to finish the migration, or to take it back"
+MIGRATING = {
+    **dict.fromkeys(
+        ("add", "remove", "move-voter", "secure", "authority", "restore"),
+        Unsupported("the cluster is between ZooKeeper and KRaft", _ENDS),
+    ),
+    **dict.fromkeys(
+        ("last-stand", "rejoin"),
+        Unsupported(
+            "during a migration a majority of both quorums is needed, and neither is narrowed",
+            "switch a dead machine on again; then standfastctl status",
+        ),
+    ),
+}
+# At that stage the controllers take over by themselves, at an instant that no command knows.
+COPYING = {"rescue": Unsupported("either quorum may rule", "standfastctl migrate --back first")}
+LIMITED = frozenset(MIGRATING).union(COPYING, *(mode.refused for mode in MODES.values()))
 
 
 def of(cluster: Cluster) -> Mode:
     """The cluster's mode."""
-    return MODES[cluster.metadata]
+    mode, move = MODES[cluster.metadata], cluster.migrating
+    if not (move and move.under_way):
+        return mode
+    return replace(mode, refused=MIGRATING | (COPYING if move.phase.name == "COPY" else {}))
 
 
 def advice(cluster: Cluster, command: str) -> str:

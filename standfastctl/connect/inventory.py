@@ -6,13 +6,16 @@ import json
 import os
 import re
 import sys
+from collections.abc import Callable
 from dataclasses import asdict, replace
 from functools import cache
 from pathlib import Path
+from typing import Any, TypeVar
 
 from standfast import clients, textfile
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.model import Cluster, Securing
+from standfastctl.cluster.migration import phases
+from standfastctl.cluster.model import Cluster, Migrating, Securing
 from standfastctl.cluster.problems import InventoryError, no_such
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.identities import CLUSTER, operator
@@ -21,11 +24,13 @@ from standfastctl.connect import quick, ssh
 from standfastctl.errors import die
 from standfastctl.paths import HOME, INSTALLED
 
+T = TypeVar("T")
 WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
 # Set for the deploys of `fab move-voter`: the voters between two of its steps.
 VOTERS = "STANDFAST_VOTERS"
-SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure`
-NOTE = "securing.json"  # beside the authorities: the stage that `fab secure` last deployed
+SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure` and `standfastctl migrate`
+# Beside the authorities: the stage that each of the two last deployed.
+NOTE, MIGRATION = "securing.json", "migrating.json"
 
 
 @cache
@@ -53,25 +58,33 @@ def cluster() -> Cluster:
 
 
 def at_its_stage(of: Cluster) -> Cluster:
-    """Return the cluster at the stage that `fab secure` noted, which every command acts on."""
-    if not of.security or not (path := of.security.authority / NOTE).exists():
-        return of
+    """Return the cluster at the stage that `fab secure` or `standfastctl migrate` noted, which
+    every command acts on.
+    """
+    if move := _noted(of, NOTE, stages.read, "secure"):
+        of = stages.at(of, move)
+    if phases.asked_for(of):
+        of = phases.at(of, _noted(of, MIGRATION, phases.read, "migrate") or phases.START)
+    return of
+
+
+def _noted(of: Cluster, name: str, read: Callable[[Any], T], command: str) -> T | None:
+    if not of.security or not (path := of.security.authority / name).exists():
+        return None
     try:
-        return stages.at(of, stages.read(json.loads(path.read_text("utf-8"))))
+        return read(json.loads(path.read_text("utf-8")))
     except (OSError, KeyError, TypeError, ValueError) as error:
-        die(
-            f"{path} cannot be read ({error}): remove it; "
-            "standfastctl secure --dry asks the machines"
-        )
+        then = f"standfastctl {command} --dry asks the machines"
+        die(f"{path} cannot be read ({error}): remove it; {then}")
 
 
-def note(of: Cluster, move: Securing | None) -> None:
+def note(of: Cluster, move: Securing | Migrating | None, name: str = NOTE) -> None:
     """Note the stage of an inventory's cluster, None for no move. Raises OSError."""
     assert of.security
     if move:
-        textfile.write(of.security.authority / NOTE, json.dumps(asdict(move)))
+        textfile.write(of.security.authority / name, json.dumps(asdict(move)))
     else:
-        (of.security.authority / NOTE).unlink(missing_ok=True)
+        (of.security.authority / name).unlink(missing_ok=True)
 
 
 def become_operator(of: Cluster) -> None:
@@ -117,6 +130,7 @@ def begin(doing: str) -> Cluster:
     names = " ".join(name for name in found.machines if name not in found.without)
     away = f", without {' '.join(sorted(found.without))}" if found.without else ""
     away += f", at {stages.named(found.stage)}" if found.securing else ""
+    away += f", at {phases.named(found.migrating)}" if found.migrating else ""
     print(f"standfast: {doing} {found.name} ({shown}): {names}{away}", file=sys.stderr, flush=True)
     for place, what in found.warnings.items():
         print(f"standfast: warning: {shown}: {place}: {what}", file=sys.stderr, flush=True)

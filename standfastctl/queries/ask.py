@@ -96,7 +96,11 @@ def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
     if not wanted:
         return {}
     hosts = cluster.there(cluster.hosts)
-    return {
+    beside = {}
+    if (other := cluster.beside) and "voters" in wanted:
+        voters = cluster.there(_voters(other))
+        beside = {"beside": {"parts": ["voters"], "metadata": other.metadata, "voters": voters}}
+    return beside | {
         "parts": wanted,
         "metadata": cluster.metadata,
         "voters": cluster.there(_voters(cluster)),

@@ -70,6 +70,25 @@ def read_from(
         raise RemoteError(f"{name}: {NONSENSE} ({error})") from None
 
 
+def feed(cluster: Cluster, name: str, command: str, content: bytes, seconds: float = 30) -> None:
+    """Run a command that writes `content`, which is too long for a command line, or secret."""
+    import paramiko
+
+    try:
+        with connect.session(cluster, name) as channel:
+            channel.settimeout(seconds)
+            channel.set_combine_stderr(True)
+            channel.exec_command(f"sudo -n {command}")
+            channel.sendall(content)
+            channel.shutdown_write()
+            said = channel.makefile("rb").read().decode("utf-8", "replace").strip()
+            done = channel.status_event.wait(seconds) and not channel.exit_status
+    except (OSError, EOFError, paramiko.SSHException) as error:
+        done, said = False, str(error) or type(error).__name__
+    if not done:
+        raise RemoteError(f"{name}: the file was not written: {said}")
+
+
 def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
     """Split what connect.each returns into the answers and the errors' sentences, by machine."""
     good = {name: of for name, of in answers.items() if not isinstance(of, OSError)}

@@ -75,7 +75,7 @@ def entrances(cluster: Cluster, wall: Firewall) -> list[Entrance]:
     harmless, and a voter may join or leave a machine while others still look for it there.
     """
     ports = cluster.ports
-    asked = (*cluster.kafka_ports, cluster.quorum.port)
+    asked = (*cluster.kafka_ports, *(of.quorum.port for of in cluster.quorums.values()))
     machines = (*(node.address for node in cluster.nodes.values()), *cluster.leaving)
     found = [
         Entrance(

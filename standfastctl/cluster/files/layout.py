@@ -50,3 +50,5 @@ SPOOLS = f"{STATE}/relay"  # on a producer: a spool for each topic, in a folder 
 RELAY_RUN = f"{RUN}/relay"  # has the relay's metrics, and its Unix socket
 NARROWED = f"{SETS}/ensemble"  # has files while ZooKeeper's ensemble is narrowed
 SECURING = "securing.toml"  # is among the files of "base" while `fab secure` moves the cluster
+MIGRATING = "migrating.toml"  # likewise for `standfastctl migrate`
+BEFORE = f"{STATE}/migration.json"  # on each host: the metadata before the controllers copied it

@@ -29,6 +29,7 @@ from standfastctl.cluster.model import (
     Host,
     Machine,
     Monitor,
+    Phase,
     PostgresqlSink,
     Producer,
     Script,
@@ -145,8 +146,8 @@ def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[
     if cluster.firewall:
         sets.append(render.firewall(entrances(cluster, cluster.firewall)))
     if machine.name in cluster.voters:
-        voter = {"zookeeper": render.zookeeper, "kraft": render.controller}[cluster.metadata]
-        sets.append(voter(machine))
+        voter = {"zookeeper": _Renderer.zookeeper, CONTROLLER: _Renderer.controller}
+        sets += [voter[n](_Renderer(of, artifacts), machine) for n, of in cluster.quorums.items()]
     if isinstance(machine, Host):
         sets += [render.kafka(machine), render.topics()]
     sets += [render.probe(machine), render.alert(machine), render.metrics(machine)]
@@ -174,6 +175,7 @@ class _Renderer:
         self.templates = environment()
         jar = f"{artifacts.agent.path}/libs/jmx_prometheus_javaagent-{artifacts.agent.version}.jar"
         self.jar = jar if cluster.metrics.jmx else ""
+        self.logging = "log4j2.properties" if cluster.kafka4 else "log4j.properties"
 
     def text(self, service: str, template: str, **values: object) -> str:
         text = self.templates.get_template(f"{template}.j2").render(
@@ -183,6 +185,7 @@ class _Renderer:
             run=f"{layout.RUN}/{service}",
             layout=layout,
             jar=self.jar,
+            logging=self.logging,
             **values,
         )
         readback.check(template, text, values)
@@ -214,6 +217,7 @@ class _Renderer:
         # A witness has no Kafka, and none of its tools.
         more = ["client.conf"] if self.cluster.tls and isinstance(machine, Host) else []
         more += [layout.SECURING] if Stage.PLAINTEXT < self.cluster.stage < Stage.SECURE else []
+        more += [layout.MIGRATING] if Phase.ZOOKEEPER < self.cluster.phase < Phase.KRAFT else []
         return self.set_of(
             "base", "root", *links, *more, links=links,
             voter=machine.name in self.cluster.voters, broker=isinstance(machine, Host),
@@ -248,11 +252,21 @@ class _Renderer:
             # In front: Java would keep a class-data archive whose jars begin the class path.
             jars.insert(0, f"{self.artifacts.crypto.path}/libs/provider.jar")
             files += ("java.security",)
-        beans = "kafka-kraft" if (name, self.cluster.metadata) == ("kafka", "kraft") else name
+        beans = "kafka-kraft" if (name, self.cluster.broker_mode) == ("kafka", "kraft") else name
         return self.set_of(
             name, name, *files, machine=machine, agent=_agent(beans), native=native,
             classpath=":".join(jars), **values,
         )  # fmt: skip
+
+    def asked(self, machine: Host, both: bool) -> dict[str, list[str]]:
+        """The voters that a broker's gate or guardian asks, by their option. With `both`, one in
+        ZooKeeper mode asks whichever quorum rules.
+        """
+        controllers = {"controllers": _own_first(self.cluster.controllers, machine)}
+        if self.cluster.broker_mode == "kraft":
+            return controllers
+        voters = _own_first(self.cluster.quorums["zookeeper"].voter_addresses, machine)
+        return {"zookeeper": voters, **(controllers if both else {})}
 
     def zookeeper(self, machine: Host | Witness) -> FileSet:
         return self.server(
@@ -263,7 +277,7 @@ class _Renderer:
 
     def controller(self, machine: Host | Witness) -> FileSet:
         return self.server(
-            CONTROLLER, machine, "controller.properties", "log4j2.properties",
+            CONTROLLER, machine, "controller.properties", self.logging,
             settings=settings.controller_settings(self.cluster, machine),
             node_id=CONTROLLER_IDS + machine.voter_id,
             others=",".join(_others(self.cluster.controllers, machine)),
@@ -272,19 +286,17 @@ class _Renderer:
     def kafka(self, machine: Host) -> FileSet:
         protocol = newest(self.artifacts.kafka.version)
         rows = settings.broker_settings(self.cluster, machine, protocol)
-        logging = "log4j2" if self.cluster.metadata == "kraft" else "log4j"
         return self.server(
-            "kafka", machine, "server.properties", f"{logging}.properties",
+            "kafka", machine, "server.properties", self.logging,
             settings=rows, flush=_flushes(rows),
-            zookeepers=",".join(_own_first(self.cluster.voter_addresses, machine)),
-            controllers=",".join(_own_first(self.cluster.controllers, machine)),
+            quorums=self.asked(machine, both=self.cluster.phase == Phase.COPY),
         )  # fmt: skip
 
     def topics(self) -> FileSet:
         cluster = self.cluster
         # Before that stage anybody could read the passwords' hashes in ZooKeeper.
         passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
-        tree = cluster.metadata == "zookeeper" and cluster.stage == Stage.SECURE
+        tree = cluster.phase == Phase.ZOOKEEPER and cluster.stage == Stage.SECURE
         found = self.set_of(
             "topics", "root", "topics.toml",
             bootstrap=cluster.bootstrap.split(","),
@@ -363,8 +375,7 @@ class _Renderer:
         rows = settings.broker_settings(self.cluster, machine)
         return self.set_of(
             "guardian", "kafka", "guardian.toml", "standfast-guardian.service",
-            machine=machine, zookeepers=_own_first(self.cluster.voter_addresses, machine),
-            controllers=_own_first(self.cluster.controllers, machine),
+            machine=machine, quorums=self.asked(machine, both=bool(self.cluster.beside)),
             min_isr=_min_isr(rows),
             flush=_flushes(rows),
         )  # fmt: skip

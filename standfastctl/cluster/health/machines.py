@@ -223,12 +223,13 @@ def other_firewalls(
 
 def ports(cluster: Cluster, machine: Node, leads: bool, seen: MachineSeen) -> list[Finding]:
     """Find servers that do not listen at their addresses, or that listen elsewhere."""
-    numbers, quorum = cluster.ports, cluster.quorum
-    expected = {}
-    if machine.name in cluster.voters:
+    numbers, expected = cluster.ports, dict[int, str]()
+    for quorum in (of.quorum for of in cluster.quorums.values() if machine.name in cluster.voters):
+        if quorum.service == "zookeeper" != cluster.quorum.service:  # `leads` is about KRaft
+            leads = any(x.port == numbers.zookeeper_peer for x in seen.listeners)
         # Only ZooKeeper's leader listens for followers.
         closed = set() if leads else {numbers.zookeeper_peer} - {quorum.port}
-        expected = {port: quorum.unit for port in quorum.ports if port not in closed}
+        expected |= {port: quorum.unit for port in quorum.ports if port not in closed}
     if isinstance(machine, Host):
         expected |= dict.fromkeys(cluster.kafka_ports, "kafka.service")
     expected[numbers.metrics] = UNITS["metrics"]

@@ -141,7 +141,7 @@ def strangers(cluster: Cluster, seen: Registry) -> dict[int, str]:
 
 def has_controller(cluster: Cluster, seen: Registry) -> bool:
     """Whether one of the inventory's machines has the active controller."""
-    return seen.controller in cluster.controller_ids.values()
+    return any(seen.controller in of.controller_ids.values() for of in cluster.quorums.values())
 
 
 def one_cluster(

@@ -87,9 +87,14 @@ class Draft:
         return (*REQUIRED, "zookeeper") if self.metadata == "zookeeper" else REQUIRED
 
     @property
+    def modes(self) -> set[str]:
+        """Its mode; or both for a cluster that migrates, which keeps its `zookeeper` with KRaft."""
+        return {self.metadata, *(["zookeeper"] if self.raw.get("zookeeper") is not None else [])}
+
+    @property
     def idle(self) -> list[str]:
         """The paths that belong to the other mode."""
-        return [path for mode, paths in ONLY.items() if mode != self.metadata for path in paths]
+        return [path for mode, paths in ONLY.items() if mode not in self.modes for path in paths]
 
     @property
     def voter_key(self) -> str:
@@ -145,9 +150,9 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     d.ssh = _one(d, "ssh", model.Ssh)
     d.promise = _one(d, "promise", model.Promise)
     d.kafka = _one(d, "kafka", model.Server)
-    if d.metadata == "zookeeper":
+    if "zookeeper" in d.modes:
         d.zookeeper = _one(d, "zookeeper", model.Server)
-    else:
+    if "kraft" in d.modes:
         d.controller = d.fit(model.Controller, raw.get("controller") or {}, "controller")
     d.ports = d.fit(model.Ports, raw.get("ports") or {}, "ports")
     d.feed = d.fit(Feed, raw.get("feed") or {}, "feed")
@@ -193,7 +198,11 @@ def _mode(d: Draft) -> None:
         d.problem(
             "security",
             "is missing, and `metadata: kraft` needs it: whoever reaches a controller could change"
-            " all metadata; add it, such as {authority: inventory/secrets/authority}",
+            " all metadata; add it, such as {authority: inventory/secrets/authority}"
+            + (
+                ", and run standfastctl secure before you change the mode"
+                * ("zookeeper" in d.modes)
+            ),
         )
 
 

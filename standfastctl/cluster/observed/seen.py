@@ -7,7 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from standfastctl.cluster.model import Cluster
 
 NOT_ASKED = "was not asked"
 # The complaint about a machine that nothing was ever deployed on.
@@ -361,6 +364,11 @@ class Snapshot:
     ends: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
     overrides: Mapping[str, OverridesSeen] = field(default_factory=dict)
     by: str = ""
+    beside: Mapping[str, VoterSeen] = field(default_factory=dict)  # the voters of Cluster.beside
+
+    def voters_of(self, cluster: Cluster, service: str) -> Mapping[str, VoterSeen]:
+        """What the voters of one of `cluster.quorums` said."""
+        return self.voters if service == cluster.quorum.service else self.beside
 
     def voter(self, name: str) -> VoterSeen:
         """What a machine's voter said."""

@@ -89,6 +89,7 @@ def snapshot(answers: Answer) -> Snapshot:
         ends=ends(answers.get("ends", {})),
         overrides={n: overrides(a) for n, a in answers.get("overrides", {}).items()},
         by=str(answers.get("by", "")),
+        beside={n: voter(a) for n, a in answers.get("beside", {}).items()},
     )
 
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from standfastctl.cluster.files.layout import DATA, METADATA
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Phase
 from standfastctl.cluster.words import listed
 
 STATUS = "standfastctl status names the command that brings them back"
@@ -45,7 +45,8 @@ def may_begin(cluster: Cluster, seen: Mapping[str, Disks]) -> bool:
     """
     down = [name for name in cluster.nodes if name not in seen]
     logs = [name for name, one in seen.items() if one.has_log]
-    brokers = [name for name, one in seen.items() if one.has_kafka]
+    copies = cluster.phase == Phase.CONTROLLERS  # this quorum will get its topics from ZooKeeper
+    brokers = [name for name, one in seen.items() if one.has_kafka and not copies]
     if not (down or logs or brokers):
         return True
     empty = [name for name in cluster.voters if name in seen and name not in logs]

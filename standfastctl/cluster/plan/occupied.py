@@ -39,7 +39,7 @@ def _of_machine(
 ) -> Iterator[tuple[str, str, str, str, str]]:
     """Yield (what, old, new, why, instead) for each obstacle to a machine's `new` services."""
     inner = tuple(port for name, port in cluster.listeners.items() if name != EXTERNAL)
-    ports = {cluster.quorum.service: (cluster.quorum.port,), "kafka": inner}
+    ports = {"kafka": inner} | {name: (of.quorum.port,) for name, of in cluster.quorums.items()}
     ports["metrics"] = (cluster.ports.metrics,)
     for server, port in cluster.agents(name).items():
         own = machine.processes.get(UNITS[server])

@@ -15,11 +15,11 @@ from standfastctl.cluster import modes
 from standfastctl.cluster.files.difference import SERVER, properties
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.servers import broker_id
-from standfastctl.cluster.model import EXTERNAL, Cluster, Host, Node, Witness
+from standfastctl.cluster.migration import phases
+from standfastctl.cluster.model import EXTERNAL, Cluster, Host, Migrating, Node, Witness
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.fold import Told, folded
-from standfastctl.cluster.plan.metadata import deployed_with
 from standfastctl.cluster.plan.tolerated import new_warnings
 from standfastctl.cluster.plan.voters import in_files
 from standfastctl.cluster.secure import stages
@@ -61,14 +61,10 @@ def refusals(
     """The changes that a deploy of the rendered `sets` must not make on the machines `seen`.
 
     `topics` are the topics' differences, as `standfast topics --check` prints them. `moving` says
-    that the deploy is a step of `fab move-voter`, `securing` that it is one of `fab secure`.
+    that the deploy is a step of `fab move-voter`, `securing` that it is a stage of `fab secure` or
+    `standfastctl migrate`.
     """
-    about = fixed()["metadata"]
-    if other := [
-        Refusal((name,), "metadata", old, cluster.metadata, about.why, about.instead)
-        for name, old in deployed_with(seen).items()
-        if old != cluster.metadata
-    ]:
+    if other := _of_phases(cluster, seen, securing):
         return folded(other)  # every other difference follows from it
     differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}
     owners = {(key, old): name for name, of in differ.items() for key, (old, _) in of.items()}
@@ -160,6 +156,27 @@ def _of_endpoints(cluster: Cluster, seen: Mapping[str, MachineSeen]) -> list[Ref
         for other, endpoint in now.items()
         if endpoint and endpoint == host.external and other != name
     ]  # fmt: skip
+
+
+# --- ZooKeeper and KRaft ---
+
+
+def _of_phases(cluster: Cluster, seen: Mapping[str, MachineSeen], staging: bool) -> list[Refusal]:
+    """Refuse another mode than the machines have, or another stage of a migration. Only
+    `standfastctl migrate` changes that.
+    """
+    wanted, there = cluster.migrating or Migrating(cluster.phase), phases.standing(seen)
+    about = fixed()["a migration" if cluster.migrating else "metadata"]
+    if cluster.migrating and not there:
+        why, instead = "nothing runs that could migrate", "take `zookeeper` out of the inventory"
+        return [Refusal((), "metadata", "nothing", phases.named(wanted), why, instead)]
+    return [
+        Refusal(
+            (name,), "metadata", phases.named(at), phases.named(wanted), about.why, about.instead
+        )
+        for name, at in there.items()
+        if at != wanted and not (staging and cluster.migrating)
+    ]
 
 
 # --- TLS ---

@@ -147,12 +147,12 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
     consumers. Leader and controller are read from `seen` each time: they change during a roll.
     """
     machines = list(cluster.machines)
-    controller, voters = seen.registry.controller, cluster.quorum.service
+    controller, voters = seen.registry.controller, cluster.quorums
 
     def rank(step: Due) -> tuple[object, ...]:
         host = cluster.machines[step.host]
-        if step.service == voters:
-            last = step.host in leading(seen.voters)
+        if step.service in voters:
+            last = step.host in leading(seen.voters_of(cluster, step.service))
         else:
             number = getattr(host, "broker_id", None)
             last = step.service == "kafka" and number == controller
@@ -160,7 +160,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
             not step.down,
             cluster.services.index(step.service),
             last,
-            step.service == voters and not isinstance(host, Witness),
+            step.service in voters and not isinstance(host, Witness),
             machines.index(step.host),
         )
 

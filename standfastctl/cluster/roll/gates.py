@@ -43,8 +43,9 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     if step.down:
         # A stopped service cannot get worse, and the other services may be waiting for it.
         return found + (_quorum(cluster, seen) if step.service == "kafka" else [])
-    mine = step.host if whole or step.service == cluster.quorum.service else None
-    found += health.ensemble(cluster, seen.voters, but=mine)
+    for service, view in cluster.quorums.items():
+        mine = step.host if whole or step.service == service else None
+        found += health.ensemble(view, seen.voters_of(cluster, service), but=mine)
     if harm := waits(cluster, seen.topics, step.host, step.service):
         where = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
         found.append(Finding(step.name, "a restart that harms nobody", harm, where))
@@ -86,6 +87,12 @@ def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Findin
             why = seen.silence(name) or "no such directory"
             found.append(Finding(what, "a disk with room", why, f"df {DATA}"))
     return found
+
+
+def quorums(cluster: Cluster, seen: Snapshot) -> list[Finding]:
+    """Find what is wrong with the voters, of both kinds during a migration."""
+    every = cluster.quorums.items()
+    return [f for name, of in every for f in health.ensemble(of, seen.voters_of(cluster, name))]
 
 
 def brokers(cluster: Cluster, seen: Snapshot, but: Host | None = None) -> list[Finding]:
@@ -163,10 +170,10 @@ def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[
     if found:
         return found
     found = runs(seen.machines[step.host], step)
-    if step.service == cluster.quorum.service:
-        voter = seen.voter(step.host)
-        ill = health.serves(cluster, step.host, voter)
-        found += ill or health.membership(cluster, step.host, voter)
+    if of := cluster.quorums.get(step.service):
+        voters = seen.voters_of(cluster, step.service)
+        ill = health.serves(of, step.host, voters.get(step.host))
+        found += ill or health.membership(of, step.host, voters[step.host])
     elif step.service == "kafka":
         found += _rejoined(cluster, seen, cluster.hosts[step.host])
     elif step.service in cluster.consumers and not seen.topics.complaint:
@@ -180,8 +187,7 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
     """
     if step.down or step.service in AIDES:
         return []  # other stopped services come next, or are not the roll's to cure
-    found = health.ensemble(cluster, seen.voters)
-    found += brokers(cluster, seen)
+    found = quorums(cluster, seen) + brokers(cluster, seen)
     found += replicas(cluster, seen.topics)
     if step.service == "kafka":
         dead = cluster.dead_brokers

@@ -21,7 +21,7 @@ def waits(cluster: Cluster, topics: TopicsSeen, name: str, service: str) -> str:
     if not cluster.without:
         return ""
     whole = service in WHOLE
-    if name in cluster.voters and (whole or service == cluster.quorum.service):
+    if name in cluster.voters and (whole or service in cluster.quorums):
         left = cluster.voters.keys() - cluster.without - {name}
         if 2 * len(left) <= len(cluster.voters):
             return VOTES.format(cluster.quorum.title)

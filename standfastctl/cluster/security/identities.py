@@ -9,7 +9,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from standfastctl.cluster.model import RELAY, RELAY_UNIT, Cluster, Host, Managed, Monitor, Producer
+from standfastctl.cluster.model import (
+    CONTROLLER,
+    RELAY,
+    RELAY_UNIT,
+    Cluster,
+    Host,
+    Managed,
+    Monitor,
+    Producer,
+)
+from standfastctl.cluster.settings import migration
 from standfastctl.cluster.settings.values import FEED
 
 CLUSTER, APPLICATIONS = "cluster", "applications"
@@ -83,8 +93,11 @@ def of_machine(cluster: Cluster, node: Managed) -> list[Identity]:
         return [replace(own, name=RELAY, user="standfast-relay", restarts=RELAY_UNIT), metrics]
     found = [Identity("root", "operator", cluster.name, "root")]
     if node.name in cluster.voters:
-        voter = cluster.quorum.service
-        found.append(Identity(voter, voter, cluster.name, voter, node.address))
+        found += [Identity(one, one, cluster.name, one, node.address) for one in cluster.quorums]
+        if cluster.beside:
+            found.append(
+                Identity(migration.IDENTITY, "kafka", cluster.name, CONTROLLER, node.address)
+            )
     if isinstance(node, Host):
         found.append(broker(cluster, node))
         found += [application(cluster, name) for name in cluster.consumers]

@@ -82,6 +82,17 @@ class Entry:
 
 
 @dataclass(frozen=True)
+class Setting:
+    """One line of a file: `reason` is the comment above it, `risk` why a risk was accepted."""
+
+    name: str
+    value: str
+    reason: str
+    section: str
+    risk: str | None = None
+
+
+@dataclass(frozen=True)
 class Catalogue:
     """One file's settings, in its order, and the names that are legal beside the known ones."""
 

@@ -7,7 +7,7 @@ computed is computed here.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from standfastctl.cluster.model import (
     CONTROLLER_IDS,
@@ -16,14 +16,16 @@ from standfastctl.cluster.model import (
     Collector,
     Host,
     Metadata,
+    Phase,
     Promise,
     Script,
     Topic,
     Voter,
     Witness,
 )
-from standfastctl.cluster.settings import disk, record_size
+from standfastctl.cluster.settings import disk, migration, record_size
 from standfastctl.cluster.settings.catalogue import Catalogue, catalogue, fill, is_shared
+from standfastctl.cluster.settings.catalogue import Setting as Setting
 from standfastctl.cluster.settings.disk import DAY_MS
 from standfastctl.cluster.settings.protocol import newest
 
@@ -36,21 +38,17 @@ OVERRIDES = "Set by the inventory"
 WHEN = {"SASL_SSL": "passwords", EXTERNAL: "external"}  # the catalogue's `when`, by listener
 
 
-@dataclass(frozen=True)
-class Setting:
-    """One line of a file: `reason` is the comment above it, `risk` why a risk was accepted."""
-
-    name: str
-    value: str
-    reason: str
-    section: str
-    risk: str | None = None
-
-
 def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Setting]:
     """Return the server.properties of `host`, in file order. `protocol` is the newest that its
     Kafka knows; the default is that of the Kafka that Standfast ships.
     """
+    rows = _of_broker(cluster, host, protocol, cluster.broker_mode)
+    if cluster.phase != Phase.COPY:
+        return rows
+    return migration.of_broker(rows, _of_broker(cluster, host, protocol, "kraft"))
+
+
+def _of_broker(cluster: Cluster, host: Host, protocol: str, mode: Metadata) -> list[Setting]:
     own = {"address": host.address, "broker_id": host.broker_id, "rack": host.rack}
     own["protocol"] = protocol or newest("")
     bound = {name: f"{host.address}:{port}" for name, port in cluster.listeners.items()}
@@ -58,8 +56,7 @@ def broker_settings(cluster: Cluster, host: Host, protocol: str = "") -> list[Se
     for key, places in (("listeners", bound), ("advertised", advertised)):
         own[key] = ",".join(f"{name}://{at}" for name, at in places.items())
     facts, overrides = {**cluster_facts(cluster), **own}, cluster.kafka.settings
-    known = catalogue("broker", cluster.metadata)
-    rows = _settings(cluster, known, facts, overrides, "kafka.settings")
+    rows = _settings(cluster, catalogue("broker", mode), facts, overrides, "kafka.settings")
     return [replace(r, risk=cluster.risks.get("hosts")) if r.name == RACK else r for r in rows]
 
 
@@ -68,8 +65,14 @@ def controller_settings(cluster: Cluster, machine: Voter) -> list[Setting]:
     own = {"address": machine.address, "node_id": CONTROLLER_IDS + machine.voter_id}
     facts, overrides = {**cluster_facts(cluster), **own}, cluster.controller.settings
     rows = _settings(cluster, catalogue("controller"), facts, overrides, "controller.settings")
-    brokers = broker_settings(cluster, next(iter(cluster.hosts.values())))
-    return rows + [replace(row, section=SHARED) for row in brokers if is_shared(row.name)]
+    host = next(iter(cluster.hosts.values()))
+    brokers = _of_broker(cluster, host, "", "kraft")
+    rows += [replace(row, section=SHARED) for row in brokers if is_shared(row.name)]
+    return (
+        migration.of_controller(rows, _of_broker(cluster, host, "", "zookeeper"))
+        if cluster.beside
+        else rows
+    )
 
 
 def zookeeper_settings(cluster: Cluster, machine: Host | Witness) -> list[Setting]:

@@ -39,6 +39,7 @@ def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -
         *brokers(cluster, seen, explain),
         *partitions(cluster, seen, writes, explain),
         *ensemble(cluster, seen, explain),
+        *beside(cluster, seen, explain),
         *last,
         *topics(cluster, seen, writes),
         *unasked(cluster, seen, writes, explain),
@@ -189,6 +190,17 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         what = f"{title} on {listed(apart)} counts other voters than the inventory's"
         found.append(Cause(what, modes.advice(cluster, "move-voter")))
     return found
+
+
+def beside(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Find voters of a migration's second quorum that do not serve, on machines that are up."""
+    if not (other := cluster.beside):
+        return []
+    here = [name for name in cluster.there(cluster.voters) if name not in explain.away]
+    if not (ill := [name for name in here if health.serves(other, name, seen.beside.get(name))]):
+        return []
+    what = f"{other.quorum.title} does not serve on {listed(ill)}, and the migration needs it"
+    return [Cause(what, f"journalctl -u {other.quorum.unit} there; standfastctl deploy starts it")]
 
 
 def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.maintenance.needs import aside
+from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import AIDES, UNITS, Cluster, Stage
 from standfastctl.cluster.observed.seen import AlarmSeen, Snapshot
 from standfastctl.cluster.plan import metadata_version, upgrade
@@ -49,6 +50,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *upgraded(seen),
         *metadata_pinned(cluster, seen),
         *securing(seen),
+        *migrating(cluster, seen),
         *changes(
             seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
         ),
@@ -75,6 +77,19 @@ def securing(seen: Snapshot) -> list[Cause]:
     what = f"the cluster is at {stages.named(stage)}: strangers may still be let in"
     option = " --back" if moves[0].back else " --close" if stage >= Stage.APPLICATIONS else ""
     return [Cause(what, f"standfastctl secure{option}", "full")]
+
+
+def migrating(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note a migration that has not ended, with what the cluster does not survive meanwhile."""
+    there = set(phases.standing(seen.machines).values())
+    if not there or not (cluster.migrating or any(move.under_way for move in there)):
+        return []
+    now = phases.latest(there)
+    what = "; ".join([f"the cluster is at {phases.named(now)}", *phases.limits(cluster, now)])
+    if now != cluster.migrating:
+        what = f"{what}; this control node has noted another stage, and may ask the wrong quorum"
+        return [Cause(what, "standfastctl migrate --dry", "full")]
+    return [Cause(what, phases.following(now), "full")]
 
 
 def removed(explain: Explain) -> list[Cause]:

@@ -12,7 +12,7 @@ UNIT = UNITS["zookeeper"]
 AGAIN = f"systemctl restart {UNIT}"
 
 
-def _known(unit: str, then: str) -> str:
+def known(unit: str, then: str) -> str:
     """Run `then` only if systemd knows the unit; one that was disabled is unknown too."""
     return f"if systemctl cat {unit} >/dev/null 2>&1; then {then}; fi"
 
@@ -22,12 +22,12 @@ def empty() -> str:
     Also clear its start gate's note that the other voters serve without it.
     """
     there = f". {PROFILE} && standfast ensemble wipe && standfast ensemble whole"
-    return sh(_known(UNIT, there))
+    return sh(known(UNIT, there))
 
 
 def stop_for_good(unit: str) -> str:
     """Stop and disable a unit, if systemd knows it."""
-    return _known(unit, f"{{ systemctl stop {unit} && systemctl disable --quiet {unit}; }}")
+    return known(unit, f"{{ systemctl stop {unit} && systemctl disable --quiet {unit}; }}")
 
 
 def retire(units: Mapping[str, str]) -> str:
@@ -36,6 +36,6 @@ def retire(units: Mapping[str, str]) -> str:
         *map(stop_for_good, units.values()),
         *(f"find /etc/systemd -lname '{SETS}/{service}/*' -delete" for service in units),
         *(f"rm -rf {SETS}/{service} {IDENTITIES}/{service}" for service in units),
-        f"rm -f {MYID}",
+        *([f"rm -f {MYID}"] if "zookeeper" in units else []),
         "sync",
     )

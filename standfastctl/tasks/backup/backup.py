@@ -34,7 +34,13 @@ def main(to: str, recipient: str) -> int:
     """Back up, and return the exit code: 0 the file is complete, 1 not, 2 wrong usage, 130
     Ctrl-C.
     """
-    cluster, console = connect.begin("backup of"), tasks.console()
+    make(connect.begin("backup of"), to, recipient)
+    return 0
+
+
+def make(cluster: Cluster, to: str, recipient: str) -> None:
+    """Write a backup to the file `to`, or to one that is named after the time. Exit on failure."""
+    console = tasks.console()
     file = Path(to or _name(cluster, recipient))
     if file.exists() or file.is_symlink():
         connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
@@ -69,7 +75,6 @@ def main(to: str, recipient: str) -> int:
         console.print(f"It was read back, then encrypted for {recipient}", markup=False)
     else:
         console.print("It was read back. It is not encrypted, and may hold passwords: --recipient")
-    return 0
 
 
 def _name(cluster: Cluster, recipient: str) -> str:

@@ -27,7 +27,7 @@ from standfastctl.cluster.recovery.access import access_records
 from standfastctl.cluster.recovery.snapshot import VERSION, Snapshot
 from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.cluster.words import listed
-from standfastctl.errors import RefusedError, RemoteError
+from standfastctl.errors import RefusedError
 from standfastctl.tasks.backup import voters
 from standfastctl.tasks.recovery import ensemble
 
@@ -109,7 +109,7 @@ def write(
         words = ["seed", "write", "--data", METADATA, f"--cluster-id={number}", f"--id={node}"]
         words += [f"--offset={offset}", f"--epoch={epoch}"]
         line = _as(cluster.quorum.service, [CONTROLLER, METADATA], words)
-        _run_with(cluster, name, tool(line), content)
+        tasks.feed(cluster, name, tool(line), content, ensemble.STEP)
 
     voters.stop(cluster)
     # Everywhere first: the snapshots of two attempts must not meet.
@@ -137,22 +137,3 @@ def _as(user: str, folders: list[str], words: list[str]) -> str:
     owned = shlex.join(["install", "-d", "-o", user, "-g", user, "-m", "750", *folders])
     program = f'runuser -u {user} -- "$(command -v standfast)"'
     return f"{owned} && cd / && {program} {shlex.join(words)}"
-
-
-def _run_with(cluster: Cluster, name: str, command: str, content: bytes) -> None:
-    """Run a command with `content` as its input: it is too long for a command line, and secret."""
-    import paramiko
-
-    try:
-        with connect.session(cluster, name) as channel:
-            channel.settimeout(ensemble.STEP)
-            channel.set_combine_stderr(True)
-            channel.exec_command(f"sudo -n {command}")
-            channel.sendall(content)
-            channel.shutdown_write()
-            said = channel.makefile("rb").read().decode("utf-8", "replace").strip()
-            done = channel.status_event.wait(ensemble.STEP) and not channel.exit_status
-    except (OSError, EOFError, paramiko.SSHException) as error:
-        done, said = False, str(error) or type(error).__name__
-    if not done:
-        raise RemoteError(f"{name}: the snapshot was not written: {said}")

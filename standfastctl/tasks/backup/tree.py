@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from standfast import clients
 from standfast.servers import registered
 from standfastctl.cluster.recovery.tree import MOMENTS
-from standfastctl.errors import RemoteError
+from standfastctl.errors import CommandError, RemoteError
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -29,7 +29,7 @@ def read(servers: Iterable[str]) -> dict[str, Any]:
     from kazoo.exceptions import NoNodeError
 
     found: dict[str, Any] = {}
-    with _client(servers) as client:
+    with session(servers) as client:
         client.sync_async("/").get(timeout=ANSWER)
         folders = ["/"]
         while folders:
@@ -57,7 +57,7 @@ def write(servers: Iterable[str], nodes: Mapping[str, Any], owner: str = "") -> 
     contents = {path: _bytes(content) for path, content in nodes.items()}
     folders = {str(folder) for path in nodes for folder in PurePosixPath(path).parents}
     paths = sorted({*folders, *nodes} - {"/"})  # parents before children
-    with _client(servers) as client:
+    with session(servers) as client:
         own = [make_acl("x509", owner, all=True)] if owner else None
         if own:  # by default the nodes would belong to the operator, who creates them
             client.default_acl = [*own, *READ_ACL_UNSAFE]
@@ -87,7 +87,7 @@ def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -
     from kazoo.security import OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, make_acl
 
     own = [make_acl("x509", owner, all=True)] if owner else OPEN_ACL_UNSAFE
-    with _client(servers) as client:
+    with session(servers) as client:
         for path in without:
             with suppress(NoNodeError):
                 client.delete_async(path).get(timeout=ANSWER)
@@ -109,11 +109,14 @@ def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -
 
 
 @contextmanager
-def _client(servers: Iterable[str]) -> Iterator[KazooClient]:
+def session(servers: Iterable[str]) -> Iterator[KazooClient]:
+    """Yield a connected client. Its errors become RemoteError."""
     client = clients.zookeeper(list(servers), timeout=ANSWER)
     try:
         client.start(timeout=ANSWER)
         yield client
+    except CommandError:
+        raise
     except registered.errors() as error:
         what = f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}"
         raise RemoteError(what) from error

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from standfast.kraft.controllers import Controllers
+from standfast.on_disk.format import FEATURES
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.plan.metadata_version import FEATURE, FINAL, behind, finalized, pending
-from standfastctl.cluster.settings.protocol import LEVELS
+from standfastctl.cluster.settings.protocol import FIRST, LEVELS, is_older
 from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks import may
 from standfastctl.tasks.roll.journal import Journal
@@ -23,7 +24,14 @@ def finalize(cluster: Cluster, seen: Snapshot, yes: bool, journal: Journal) -> i
     if wanted and not finalized(features):
         why = seen.registry.complaint or "the controllers did not say"
         raise RemoteError(f"the metadata version is not known: {why}\nnext: {again}")
-    if not pending(cluster, features):
+    # A cluster that came from ZooKeeper also lacks the features that a new one is formatted with.
+    levels = {
+        name: n
+        for name, n in FEATURES.items()
+        if wanted and not is_older(wanted, FIRST) and n > features.get(name, 0)
+    }
+    levels = ({FEATURE: LEVELS[wanted]} if pending(cluster, features) else {}) | levels
+    if not levels:
         return 0
     if late := behind(cluster, seen.machines, wanted):
         why = "; ".join(f"{name}: {what}" for name, what in late.items())
@@ -32,8 +40,9 @@ def finalize(cluster: Cluster, seen: Snapshot, yes: bool, journal: Journal) -> i
         return 1
     try:
         with Controllers(list(cluster.controllers.values())) as controllers:
-            # This feature alone: a release's other defaults would turn on what must stay off.
-            controllers.raise_feature(FEATURE, LEVELS[wanted], SECONDS)
+            # Each by name: a release's other defaults would turn on what must stay off.
+            for name, level in levels.items():
+                controllers.raise_feature(name, level, SECONDS)
     except OSError as error:
         what = f"the metadata version may not have risen: {error}"
         raise RemoteError(f"{what}\nnext: {again}") from None

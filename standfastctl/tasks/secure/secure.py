@@ -6,7 +6,6 @@ resumes when it is run again, from any controller.
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -17,20 +16,17 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster, Securing, Stage
 from standfastctl.cluster.observed.seen import BARE, Snapshot
-from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.renewal.membership import mismatches
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.identities import subject
 from standfastctl.cluster.words import listed
 from standfastctl.connect import authority
-from standfastctl.connect.inventory import SECURING, become_operator, note
+from standfastctl.connect.inventory import become_operator, note
 from standfastctl.errors import RefusedError, Unreachable, ending
-from standfastctl.queries import ask
 from standfastctl.tasks.backup import tree
-from standfastctl.tasks.deploy import deploy
 from standfastctl.tasks.lock import Held, Lock
-from standfastctl.tasks.roll.roll import Roll
 from standfastctl.tasks.roll.screen import since
+from standfastctl.tasks.roll.stage import bring, look
 
 NEXT = {
     Stage.PLAINTEXT: "take `security` out of the inventory, and put ports.kafka back to {plain}",
@@ -103,11 +99,6 @@ def planned(cluster: Cluster, seen: Snapshot, close: bool, back: bool) -> list[S
     return ahead
 
 
-def look(cluster: Cluster) -> Snapshot:
-    """Take a snapshot of every machine, over SSH only."""
-    return snapshot(ask.everything(cluster, tasks.rendered(cluster), ["machines"], disks=False))
-
-
 def learn(cluster: Cluster, seen: Snapshot) -> None:
     """Note the machines' stage on this controller, for its other commands to act on. Exit if
     the inventory or its authority folder is not theirs.
@@ -146,7 +137,6 @@ def callers(cluster: Cluster, ports: Sequence[int]) -> list[str]:
 def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, again: str) -> int:
     began, voters = time.monotonic(), cluster.zookeeper_connect.split(",")
     authority.of(cluster)  # `learn` has seen that no machine holds certificates of another
-    os.environ[SECURING] = "yes"
     for move in ahead:
         _before(cluster, move)
         change = stages.CHANGES[move.stage].format(**vars(move))
@@ -154,10 +144,7 @@ def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, agai
         staged = stages.at(cluster, move)
         note(cluster, staged.securing)
         become_operator(staged)  # first: the deploy probes the producers with this identity
-        deploy(cluster, quiet=True)
-        roll = Roll(staged, tasks.rendered(staged), lambda _: True, wait, lock)
-        roll.again = again
-        if code := roll.run(yes=True):
+        if code := bring(staged, wait, lock, again):
             return code
         if move.stage == Stage.BROKERS_CLOSED:
             tree.hand_over(voters, subject(cluster.name, "kafka"))

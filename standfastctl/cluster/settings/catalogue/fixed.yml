@@ -46,7 +46,12 @@ metadata:
   why: >-
     the new voters would know none of the topics, and the brokers would not start on their disks
   instead: >-
-    put it back; to change the mode, deploy a new cluster on other machines and move the applications
+    put it back; from ZooKeeper to KRaft, keep the section `zookeeper` and Kafka 3.9 beside
+    `metadata: kraft` until standfastctl migrate --finalize has ended
+a migration:
+  why: >-
+    the machines are at another stage than this control node has noted, and a deploy skips none
+  instead: standfastctl migrate --dry asks the machines, and says how to go on
 security:
   why: >-
     servers are restarted one by one, and meanwhile those with TLS and those without it could not talk

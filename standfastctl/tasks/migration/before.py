@@ -1,0 +1,79 @@
+"""What must hold before a migration begins."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from standfast.quorum.migrating import MIGRATION, ruler
+from standfastctl import tasks
+from standfastctl.archives.artifacts import MIGRATES
+from standfastctl.cluster.model import CONTROLLER, Cluster, Stage
+from standfastctl.cluster.observed import in_use
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.plan import last_stand
+from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.secure import stages
+from standfastctl.cluster.sizes import parse_heap, show_size
+from standfastctl.errors import RefusedError
+from standfastctl.queries import ask
+from standfastctl.tasks.backup import tree
+
+BESIDE_HEAP = 192 * 2**20  # bytes that a controller's Java needs
+FREE = sh("sed -n 's/^MemAvailable: *//p' /proc/meminfo")
+
+
+def require(cluster: Cluster, seen: Snapshot) -> None:
+    """Raise RefusedError with every obstacle. `cluster` is at the first stage. Raises OSError."""
+    found = [*_versions(cluster, seen), *_memory(cluster)]
+    if not found:  # without TLS the servers cannot be asked
+        found += _health(cluster, seen)
+        found += [f"{what}: standfastctl migrate --back" for what in leftovers(cluster, seen)]
+    if found:
+        raise RefusedError("\n  ".join(["refused, and nothing was changed:", *found]))
+
+
+def leftovers(cluster: Cluster, seen: Snapshot) -> list[str]:
+    """What an earlier attempt has left. With its /migration Kafka would skip the copy, and
+    overwrite ZooKeeper's metadata with none. Raises OSError.
+    """
+    found = [
+        f"{name} has the controller of an earlier attempt"
+        for name, machine in seen.machines.items()
+        if machine.voter_cluster_id or machine.set_of(CONTROLLER).staged
+    ]
+    with tree.session(cluster.zookeeper_connect.split(",")) as client:
+        node = client.exists_async(MIGRATION).get(timeout=tree.ANSWER)
+        if node or ruler(client, tree.ANSWER) != "zookeeper":
+            found.append("ZooKeeper has the nodes of an earlier attempt")
+    return found
+
+
+def _versions(cluster: Cluster, seen: Snapshot) -> Iterator[str]:
+    first = "take `metadata: kraft` out of the inventory, and"
+    for name, machine in seen.machines.items():
+        if stages.reached(machine) != Stage.SECURE:
+            yield f"{name} is not closed to plaintext: {first} run standfastctl secure"
+        runs = in_use.kafka(in_use.files(machine, "kafka"))
+        if name in cluster.hosts and not (runs and MIGRATES.fullmatch(runs.version)):
+            version = runs.version if runs else "none"
+            yield f"{name} runs Kafka {version}: {first} upgrade to 3.9.2 (docs/operations.md)"
+        elif runs and not runs.protocol.startswith("3.9"):
+            yield f"{name} speaks protocol {runs.protocol}: {first} finish the upgrade to 3.9"
+
+
+def _memory(cluster: Cluster) -> Iterator[str]:
+    needed = parse_heap(cluster.controller.heap) + BESIDE_HEAP
+    for name, said in tasks.all_of(tasks.run_on(cluster, cluster.voters, FREE)).items():
+        if (free := int(said.split()[0]) * 1024) < needed:
+            what = f"{name} has {show_size(free)} of memory free"
+            yield f"{what}, and a controller beside ZooKeeper needs {show_size(needed)}: add some"
+
+
+def _health(cluster: Cluster, machines: Snapshot) -> list[str]:
+    """Kafka's copy waits for every broker that has a replica."""
+    seen = snapshot(ask.everything(cluster, {}, ("voters", "registry", "brokers", "topics")))
+    found = [*gates.quorums(cluster, seen), *gates.brokers(cluster, seen)]
+    found += gates.replicas(cluster, seen.topics)
+    return [*map(str, found), *map(str, last_stand.refusals(cluster, machines))]

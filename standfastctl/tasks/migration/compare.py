@@ -1,0 +1,129 @@
+"""Compare what the controllers have copied with what ZooKeeper had.
+
+Right after the copy Kafka makes ZooKeeper equal to it, so the hosts keep the facts from before.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+
+from standfast import clients
+from standfast.deadlines import stretched
+from standfast.kraft.controllers import Controllers
+from standfast.kraft.summary import Summary
+from standfast.quorum.migrating import Ruler, ruler
+from standfast.servers.ask_kafka import words
+from standfast.supervision import turns
+from standfastctl import connect, tasks
+from standfastctl.cluster.files.layout import BEFORE
+from standfastctl.cluster.migration import facts
+from standfastctl.cluster.migration.facts import Facts
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.errors import RefusedError, RemoteError
+from standfastctl.tasks.backup import tree
+
+ANSWER = 30.0  # seconds for the whole metadata, or for one group's positions
+SHOWN = 20  # differences
+BACK = "standfastctl migrate --back"
+KEEP = sh(
+    "umask 077", f"cat > {BEFORE}.new", f"sync {BEFORE}.new", f"mv {BEFORE}.new {BEFORE}", "sync"
+)
+
+
+def remember(cluster: Cluster) -> None:
+    """Leave ZooKeeper's facts on every host, unless the copy has begun. Raises OSError."""
+    found = facts.of_zookeeper(tree.read(cluster.zookeeper_connect.split(",")))
+    found |= positions(cluster)
+    if _ruler(cluster) == "zookeeper":
+        content = json.dumps(found).encode()
+        tasks.all_of(connect.each(cluster.hosts, lambda n: tasks.feed(cluster, n, KEEP, content)))
+
+
+def forget(cluster: Cluster) -> None:
+    """Remove these facts: from now on the cluster may change. Raises OSError."""
+    tasks.all_of(tasks.run_on(cluster, cluster.hosts, sh(f"rm -f {BEFORE}")))
+
+
+def copied(cluster: Cluster, seconds: float) -> None:
+    """Wait until the controllers rule. Raises OSError."""
+    for _ in turns(seconds, 0.5):
+        has_topics = bool(_summary(cluster).topics)  # first: the claim in ZooKeeper precedes them
+        if (now := _ruler(cluster)) == "kraft":
+            return
+        if now == "zookeeper" and has_topics:
+            raise RefusedError("refused: this attempt was partly taken back", then=BACK)
+    what = f"the controllers have not copied the metadata within {seconds:g} s"
+    where = "journalctl -u kafka-controller -g Migration on the voters says what they wait for"
+    raise RemoteError(f"{what}: {where}", then=f"standfastctl migrate again, or {BACK}")
+
+
+def same(cluster: Cluster, accepted: bool) -> None:
+    """Refuse to go on if a fact from before is lost, unless that is `accepted`. Raises OSError."""
+    read = sh(f"{{ [ ! -e {BEFORE} ] || cat {BEFORE}; }}")
+    kept = tasks.all_of(tasks.run_on(cluster, cluster.hosts, read)).values()
+    if not (text := next(filter(None, kept), "")):
+        return  # they were compared to the end before
+    before: Facts = json.loads(text)
+    found = _summary(cluster)
+    after = facts.of_kraft(found.content(), found.passwords, found.producer_id)
+    lost = facts.lost(before, after | positions(cluster))
+    lines = [*lost[:SHOWN], *([f"and {len(lost) - SHOWN} more"] if len(lost) > SHOWN else [])]
+    what = "\n  ".join(
+        ["the controllers' metadata differs from ZooKeeper's before the copy:", *lines]
+    )
+    if lost and not accepted:
+        mine = "if you or an application changed that meanwhile: --accept-differences"
+        raise RefusedError(what, then=f"{mine}; otherwise {BACK}, and standfastctl deploy")
+    kinds = Counter(name.split()[0] for name in before)
+    counts = {"partitions": "partition", "group positions": "group", "access rules": "access"}
+    counts |= {"quotas": "quota", "passwords": "password"}
+    some = ", ".join(f"{kinds[word]} {title}" for title, word in counts.items())
+    print(what if lost else f"as before the copy: the topics, the producer ids, {some}")
+
+
+def positions(cluster: Cluster) -> Facts:
+    """The committed offsets of every consumer group. Raises OSError."""
+    from confluent_kafka import KafkaException, TopicPartition
+
+    admin, seconds, found = connect.admin(cluster), stretched(ANSWER), Facts()
+    try:
+        topics = admin.list_topics(timeout=seconds).topics
+        listing = admin.list_consumer_groups(request_timeout=seconds).result(seconds + 1)
+        errors = list(listing.errors)
+        for group in listing.valid:
+            reader = clients.reader(group.group_id, cluster.bootstrap.split(","))
+            try:
+                places = [TopicPartition(t, n) for t, of in topics.items() for n in of.partitions]
+                for place in reader.committed(places, timeout=seconds):
+                    errors += [place.error] if place.error else []
+                    if place.offset >= 0:
+                        name = f"group {group.group_id}: {place.topic}-{place.partition}"
+                        found[name] = place.offset
+            finally:
+                reader.close()
+        if errors:
+            raise KafkaException(errors[0])
+    except (KafkaException, TimeoutError) as error:
+        raise RemoteError(f"the groups' positions cannot be read: {words(error)}") from None
+    return found
+
+
+def _ruler(cluster: Cluster) -> Ruler:
+    with tree.session(cluster.zookeeper_connect.split(",")) as client:
+        return ruler(client, tree.ANSWER)
+
+
+def _summary(cluster: Cluster) -> Summary:
+    """Read the controllers' metadata, once they have a leader. Raises OSError."""
+    for _ in turns(ANSWER, 0.5):
+        try:
+            with Controllers(list(cluster.controllers.values()), Summary()) as controllers:
+                found = controllers.image(ANSWER)
+        except ConnectionError as error:
+            why = str(error)
+        else:
+            assert isinstance(found, Summary)
+            return found
+    raise RemoteError(why)
