@@ -11,7 +11,7 @@ VENV := .venv/bin/
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  check push pages quiet five drills unit mutations lint audit-deps parts clean \
+  test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
   bench bench-intake bench-spool bench-store bench-metrics bench-rest bench-deploy bench-failover bench-growth
 
 help: ## this list
@@ -111,14 +111,28 @@ check: setup ## one test file on the lab that is there: T=tests/drills/test_faul
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
 	@$(VENV)python -m standfastctl.drills.push
 
+# The parts of test-long, each recorded under its own name: only the lab's depends on INVENTORY.
 # Hypothesis looks for new cases here; above it tries the same ones each time.
 # On another lab than the default, `make test` leaves out the unmarked tests too.
-test-long: dist lab-up pages ## what `make test` leaves out: hours more, on the lab of INVENTORY
-	@sh setup.sh kcat
-	@$(VENV)pytest -q -n 4 --timeout 600 -m hypothesis tests/unit
-	@$(VENV)pytest --timeout 1800 --durations 15 -m drill tests/servers --ignore tests/servers/monitoring
-	@$(VENV)pytest --timeout 1800 --durations 15 $(if $(filter inventory/lab.yml,$(INVENTORY)),-m drill) \
-	  tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
+LONG := $(VENV)pytest -p tests.progress
+LONG_UNIT := --long-mode hypothesis -m hypothesis tests/unit
+LONG_SERVERS := --long-mode loopback -m drill tests/servers
+long_lab = --long-mode $(1) $(if $(filter inventory/lab.yml,$(1)),-m drill) \
+  tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
+RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
+  $(if $(MINUTES),--long-until $$(($(shell date +%s) + 60 * $(MINUTES))))
+
+test-long: dist lab-up ## what `make test` leaves out, on the lab of INVENTORY: hours; resumes; ONLY=test_roll, MINUTES=60, AGAIN=1
+	@sh setup.sh kcat chromium
+	@$(RESUME) -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT)
+	@$(RESUME) --timeout 1800 --durations 15 $(LONG_SERVERS)
+	@$(RESUME) --timeout 1800 --durations 15 $(call long_lab,$(INVENTORY))
+
+test-long-report: .venv/.whole ## which of those passed on this commit, in each mode? needs no lab
+	@report() { $(LONG) -qq --long-report "$$@" || missing=1; }; missing=0; \
+	  report $(LONG_UNIT); report $(LONG_SERVERS); \
+	  $(foreach one,$(sort inventory/lab.yml inventory/lab-kraft.yml $(INVENTORY)),export INVENTORY=$(one); report $(call long_lab,$(one));) \
+	  exit $$missing
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
 	@$(VENV)python -m standfastctl.drills.quiet
