@@ -18,7 +18,7 @@ from standfastctl.drills.result import Result
 from standfastctl.drills.stream import Stream
 from standfastctl.lab.machine import Lab, enter
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
-from tests.lab.conftest import cluster, deployed, figure, lab, pytest_terminal_summary
+from tests.lab.conftest import STANDING, cluster, deployed, figure, lab, pytest_terminal_summary
 
 __all__ = [
     "cluster",
@@ -75,6 +75,7 @@ def anew(cluster: Cluster, inventory: Path, bare: Sequence[str] | None = None) -
     that of Lab.up.
     """
     assert cluster.lab
+    STANDING.clear()
     lab = Lab.load(inventory)
     with outside():
         lab.down()

@@ -27,6 +27,7 @@ from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
 __all__ = ["pytest_runtest_makereport", "pytest_runtest_setup"]
 T = TypeVar("T")
 FIGURES = connect.ROOT / "build" / "figures.json"
+STANDING: list[tuple[Deployed, bool]] = []  # emptied by whoever makes the hosts bare again
 _measured: dict[str, str] = {}
 Figure = Callable[..., None]
 
@@ -66,15 +67,18 @@ def figure() -> Iterator[Figure]:
     FIGURES.write_text(json.dumps(_measured, indent=2) + "\n")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def deployed(cluster: Cluster, lab: Lab, figure: Figure) -> tuple[Deployed, bool]:
     """The deploy that everything else stands on, and whether the hosts were bare before it."""
+    if STANDING:
+        return STANDING[0]
     found = connect.each(cluster.hosts, lambda host: connect.run(cluster, host, "ls /etc"))
     bare = not any("standfast" in str(answer).split() for answer in found.values())
     first = made_live(cluster)
     if bare:
         java = sum(lab.plan.layer_of(name).exists() for name in cluster.machines)
         figure(f"first deploy; {java} hosts had Java", first.seconds, None if java else 90)
+    STANDING.append((first, bare))
     return first, bare
 
 

@@ -24,7 +24,7 @@ from tests.unit.cluster.files.test_entrances import WALL
 from tests.unit.roles.test_monitor import shell
 from tests.unit.verify_base import ARTIFACTS, lab, machine
 
-WALLED = replace(lab(), firewall=WALL)
+WALLED = replace(lab(), firewall=WALL, consumers={})  # a sink would need its password file
 FILES = {one.service: one for one in file_sets(WALLED, WALLED.hosts["kafka1"], ARTIFACTS)}
 SYSCTL = FILES["base"].files["sysctl.conf"]
 DAEMONS = ("systemd-timesyncd", "chrony", "ntpsec", "openntpd")
