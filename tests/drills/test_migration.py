@@ -1,0 +1,114 @@
+"""A cluster moves from ZooKeeper to Kafka 4 under a load. Each test leaves bare hosts."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+import yaml
+
+from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
+from standfastctl.connect.inventory import MIGRATION
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import Running, fab, roll
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.stream import Stream
+from standfastctl.queries import ask
+from tests.drills.conftest import anew
+from tests.drills.test_roll import LITTLE, MUCH, flowing, staged, went_well
+from tests.lab.conftest import inventory_with
+
+LONGEST, PAUSE = 1800.0, 3.0  # seconds for one command on a busy machine; the target
+pytestmark = [
+    pytest.mark.metadata("zookeeper"),
+    pytest.mark.drill,
+    pytest.mark.timeout(4 * LONGEST),
+]
+
+
+@pytest.fixture
+def both(cluster, deployed, tmp_path):
+    """The lab's inventory, asking for the migration."""
+    yield inventory_with(cluster, tmp_path, metadata="kraft")
+    for backup in connect.ROOT.glob(f"backup-{cluster.name}-*.tar.gz"):
+        shutil.move(backup, tmp_path)
+    anew(cluster, cluster.path)
+
+
+def on_kafka4(both: Path, **controller: str) -> Path:
+    tree = yaml.safe_load(both.read_text())
+    del tree["zookeeper"], tree["ports"]
+    tree["kafka"]["archive"] = "build/dist/kafka-4.4.0.tar"
+    copy = both.with_name("kafka4.yml")
+    copy.write_text(yaml.safe_dump(tree | {"controller": controller}, sort_keys=False))
+    return copy
+
+
+def run(inventory: Path, *words: str) -> str:
+    done = went_well(fab(inventory, *words, seconds=LONGEST))
+    print(done.text)
+    return done.text
+
+
+def test_there_back_there_again_and_on_to_kafka_4(cluster, both, figure):
+    def measured(stream: Stream, what: str, inventory: Path, *words: str) -> str:
+        with stream.fault(what):
+            said = run(inventory, *words)
+        fault = stream.faults[-1]
+        figure(f"{what}: acknowledgements paused", fault.acknowledged.worst, PAUSE)
+        figure(f"{what}: the whole", (fault.until - fault.at) / 1000)
+        return said
+
+    with flowing(cluster, "migration", MUCH) as stream:
+        assert "as before the copy" in measured(stream, "migrate", both, "migrate")
+        refused = deploy(cluster.path)
+        assert (refused.code, "stage 3 of 5" in refused.text) == (1, True), refused.text
+        assert "stage 3 of 5" in run(both, "status")
+        run(both, "verify")
+        measured(stream, "migrate --back", both, "migrate", "--back")
+        assert deploy(cluster.path).changes == 0
+        measured(stream, "migrate again", both, "migrate")
+        measured(stream, "migrate --finalize", both, "migrate", "--finalize")
+        assert fab(both, "migrate", "--back").code == 1
+        staged(kafka4 := on_kafka4(both))
+        measured(stream, "from Kafka 3.9 to 4.4", kafka4, "roll", "--yes")
+        staged(kafka4 := on_kafka4(both, metadata_version="4.4"))
+        went_well(roll(kafka4))
+        run(kafka4, "verify")
+    features = ask.registry(load(kafka4))["features"]
+    assert {name: level for name, level in features.items() if level} == {
+        "metadata.version": 33, "transaction.version": 2, "group.version": 1,
+    }  # fmt: skip
+    for name in cluster.voters:
+        assert "zookeeper" not in connect.run(cluster, name, "ps -eo user:20; ls /etc/standfast")
+
+
+def test_in_each_stage_the_command_is_killed_and_a_host_dies(cluster, lab, both, tmp_path):
+    hosts = list(cluster.hosts)
+    there = [(f"stage {number}: ", ["migrate"]) for number in (1, 2, 3)]
+    back = [(f"stage {number}: ", ["migrate", "--back"]) for number in (2, 1)]
+    final = [("stage 4: ", ["migrate", "--finalize"])]
+
+    def interrupted(stream: Stream, stages: list[tuple[str, list[str]]]) -> None:
+        for stage, words in stages:
+            with Running(both, *words) as running:
+                running.says(f"^{stage}", LONGEST)
+                running.says("healthy after", LONGEST)
+            print(running.text)
+            (cluster.security.authority / MIGRATION).unlink()  # as on another control node
+            hosts.append(dead := hosts.pop(0))
+            it = Ground(cluster, lab, stream, tmp_path / "faults.jsonl", print)
+            it.kill(dead)
+            it.flows()
+            it.boot([dead])
+            it.in_sync()
+        run(both, *words)
+
+    with flowing(cluster, "interrupted", LITTLE) as stream:
+        interrupted(stream, there)
+        interrupted(stream, back)
+        run(both, "migrate")
+        interrupted(stream, final)
+    assert "at kraft" in run(both, "status")
