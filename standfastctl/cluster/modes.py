@@ -67,17 +67,16 @@ MIGRATING = {
         ),
     ),
 }
-# At that stage the controllers take over by themselves, at an instant that no command knows.
-COPYING = {"rescue": Unsupported("either quorum may rule", "standfastctl migrate --back first")}
-LIMITED = frozenset(MIGRATING).union(COPYING, *(mode.refused for mode in MODES.values()))
+# Also those that must know the stage of a migration, because they write to the quorum.
+LIMITED = frozenset({*MIGRATING, "rescue", "replace"}).union(
+    *(mode.refused for mode in MODES.values())
+)
 
 
 def of(cluster: Cluster) -> Mode:
     """The cluster's mode."""
     mode, move = MODES[cluster.metadata], cluster.migrating
-    if not (move and move.under_way):
-        return mode
-    return replace(mode, refused=MIGRATING | (COPYING if move.phase.name == "COPY" else {}))
+    return replace(mode, refused=MIGRATING) if move and move.under_way else mode
 
 
 def advice(cluster: Cluster, command: str) -> str:

@@ -14,9 +14,11 @@ from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
 from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet, file_sets
+from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE
+from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE, snapshot
 from standfastctl.errors import RemoteError
+from standfastctl.queries import ask
 from standfastctl.tasks import lock
 
 WIDE = 120  # columns, where there is no terminal
@@ -24,8 +26,18 @@ T = TypeVar("T")
 
 
 def refuse_unsupported(task: str) -> None:
-    """Exit with 1 if the cluster's mode does not offer this command."""
-    if no := modes.of(connect.cluster()).refused.get(task):
+    """Exit with 1 if the cluster's mode does not offer this command, or if this control node does
+    not know the stage of its migration.
+    """
+    no = modes.of(cluster := connect.cluster()).refused.get(task)
+    if cluster.migrating and not no:
+        sets = rendered(connect.begin("a look at"))
+        seen = snapshot(ask.everything(cluster, sets, ["machines"], disks=False))
+        there = phases.standing(seen.machines).values()
+        if there and (now := phases.latest(there)) != cluster.migrating:
+            why = f"the machines are at {phases.named(now)}, which this control node has not noted"
+            no = modes.Unsupported(why, f"standfastctl migrate --dry notes it; then {task} again")
+    if no:
         connect.die(f"{task}: refused, and nothing was changed: {no.why}\nnext: {no.instead}")
 
 

@@ -231,14 +231,14 @@ def watch(
 def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
     """Return the threads that look after the servers beyond a hang."""
     brokers = [one for one in watches if one.server.broker_id is not None]
-    if host.metadata == "zookeeper":
-        found: list[Turns] = [Fetching(one.server, one.ready) for one in brokers]
-        return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     # A client serves one thread.
     client = partial(Controllers, host.controllers)
-    found = [
+    found: list[Turns] = [
         Committed(one.server, one.ready, client().quorum) for one in watches if one.server.named
     ]
+    if host.metadata == "zookeeper":
+        found += [Fetching(one.server, one.ready) for one in brokers]
+        return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     for one in brokers:
         found += [
             Unregistered(one.server, one.running, client().image),

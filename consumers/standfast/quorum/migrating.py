@@ -11,6 +11,7 @@ import time
 from typing import TYPE_CHECKING, Any, Literal
 
 from standfast.quorum.interface import ALONE, PATIENCE, Action, Seen, Sight, Unknown
+from standfast.quorum.registry import EPOCH
 from standfast.servers import registered
 
 if TYPE_CHECKING:
@@ -61,6 +62,8 @@ class MigratingQuorum:
         if not (client := self._zookeeper.client).connected:
             raise Unknown("not connected to any ZooKeeper that serves")
         try:
+            # Read first. A write to ZooKeeper then fails if a controller has claimed it since.
+            self._zookeeper.unclaimed(client.get_async(EPOCH).get(timeout=PATIENCE)[1].version)
             found = ruler(client, PATIENCE)
         except registered.errors() as error:
             raise Unknown(str(error) or type(error).__name__) from error

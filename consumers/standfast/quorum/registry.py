@@ -18,7 +18,7 @@ from standfast.servers import registered
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-RECORD = "/standfast/last-stand"
+RECORD, EPOCH = "/standfast/last-stand", "/controller_epoch"
 ANY = -1  # whatever version a node has
 CHUNK = 200  # topics in one transaction: far below ZooKeeper's limit of 1 MB
 
@@ -30,6 +30,7 @@ class Registry:
         self._client = client
         self._versions: dict[str, tuple[dict[str, Any], int]] = {}  # topics' contents
         self._record: int | None = None  # the record's version, None where there is none
+        self.epoch: int | None = None  # the version of EPOCH on which changes depend, if any
 
     def look(self) -> Sight:
         """Return the registered brokers and the record, without topics. Raises Unknown."""
@@ -69,6 +70,8 @@ class Registry:
             chunks = [changes[at : at + CHUNK] for at in range(0, len(changes), CHUNK)] or [[]]
             for number, chunk in enumerate(chunks):
                 transaction = self._client.transaction()
+                if self.epoch is not None:
+                    transaction.check(EPOCH, self.epoch)
                 if action.do == "lower" and action.record is not None:
                     # Lower nothing for a broker that is not registered. This may be a newer
                     # registration than the one looked at (each begins with version 0). That does no

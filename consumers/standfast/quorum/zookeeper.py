@@ -49,6 +49,10 @@ class ZooKeeperQuorum:
             self.client.stop()
             self.client.close()
 
+    def unclaimed(self, version: int) -> None:
+        """From now on `apply` fails unless the controller's epoch still has this version."""
+        self._registry.epoch = version
+
     def look(self) -> Sight:
         return self._registry.look()
 

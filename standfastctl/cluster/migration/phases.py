@@ -101,7 +101,10 @@ def limits(cluster: Cluster, move: Migrating) -> list[str]:
             "last stand by hand"
         )
     if move.phase == Phase.COPY:
-        found.append("after a power cut on all hosts, a partition may wait for one that stays dead")
+        found.append(
+            "after a power cut on all hosts a partition may wait for one that stays dead, and a "
+            "replaced host may not lead"
+        )
     return found
 
 
@@ -110,7 +113,8 @@ def following(move: Migrating) -> str:
     if move == END:
         return (
             "take `zookeeper` out of the inventory, and name Kafka 4 as kafka.archive; "
-            "standfastctl deploy, standfastctl roll, standfastctl backup"
+            "standfastctl deploy, roll and backup; then set controller.metadata_version, as "
+            "docs/migration.md says"
         )
     if move == MOVED:
         return "standfastctl migrate, until it has ended well; then its --finalize, or its --back"

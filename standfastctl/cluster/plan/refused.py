@@ -127,7 +127,7 @@ def _values(kafka: Mapping[str, str]) -> dict[str, str]:
     found: dict[str, str] = {}
     broker = properties(kafka.get(SERVER, ""))
     if runs := in_use.kafka(kafka):
-        found[PROTOCOL] = runs.protocol
+        found |= {PROTOCOL: runs.protocol} if runs.protocol else {}  # KRaft has none
         found |= {n: broker[n] for n in ("log.dirs",) if n in broker}
         found |= {n: broker.get(n, str(names("broker")[n]["default"])) for n in DEFAULTED}
         found[BROKER_ID] = broker_id(broker)
@@ -170,12 +170,14 @@ def _of_phases(cluster: Cluster, seen: Mapping[str, MachineSeen], staging: bool)
     if cluster.migrating and not there:
         why, instead = "nothing runs that could migrate", "take `zookeeper` out of the inventory"
         return [Refusal((), "metadata", "nothing", phases.named(wanted), why, instead)]
+    if cluster.migrating and (staging or wanted == phases.latest(there.values())):
+        return []  # any deploy may complete the stage that an interrupted one began
     return [
         Refusal(
             (name,), "metadata", phases.named(at), phases.named(wanted), about.why, about.instead
         )
         for name, at in there.items()
-        if at != wanted and not (staging and cluster.migrating)
+        if at != wanted
     ]
 
 
@@ -215,7 +217,7 @@ def _of_protocol(
     if not new:  # KRaft has metadata_version.py
         return []
     running = {n: in_use.kafka(in_use.files(machine, "kafka")) for n, machine in seen.items()}
-    older = {n: kafka for n, kafka in running.items() if kafka and is_older(kafka.protocol, new)}
+    older = {n: k for n, k in running.items() if k and k.protocol and is_older(k.protocol, new)}
     if not older:
         return []
     speak = next(iter(older.values())).protocol

@@ -162,7 +162,7 @@ def unsettled(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
         *([] if narrowed(seen.machines.values()) else health.ensemble(cluster, seen.voters)),
         *health.registered(cluster, seen.registry),
         *health.whole(seen.topics, dead),
-        *health.preferred(seen.topics, dead),
+        *gates.led(cluster, seen.topics),
     ]
     if found:
         return str(found[0])

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Partition, Snapshot
@@ -104,6 +105,8 @@ def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Ref
     if 2 * len(holders) > len(members):
         why = f"{cluster.quorum.title} has no leader, though {listed(holders)} have its data"
         return Wait(why, f"standfastctl status; then {again}")
+    if no := modes.of(cluster).refused.get("last-stand"):
+        return Refused(f"{cluster.quorum.title} has no quorum; {no.why}", no.instead)
     return Route.NARROW if holders else Route.RESTORE
 
 

@@ -14,7 +14,7 @@ from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.created import with_repair
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.health.machines import free
-from standfastctl.cluster.model import AIDES, Cluster, Host, Script
+from standfastctl.cluster.model import AIDES, Cluster, Host, Phase, Script
 from standfastctl.cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
 from standfastctl.cluster.recovery.under_way import inside, last_stand, narrowed, survivor
 from standfastctl.cluster.roll.due import WHOLE, Due
@@ -190,10 +190,16 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
     found = quorums(cluster, seen) + brokers(cluster, seen)
     found += replicas(cluster, seen.topics)
     if step.service == "kafka":
-        dead = cluster.dead_brokers
-        found += health.preferred(seen.topics, dead) if not seen.topics.complaint else []
+        found += led(cluster, seen.topics) if not seen.topics.complaint else []
         found += progress(cluster, seen, began, cluster.consumers)
     return found
+
+
+def led(cluster: Cluster, topics: TopicsSeen) -> list[Finding]:
+    """Find partitions that their preferred leader should lead, and does not. Under KRaft's
+    controllers a broker in ZooKeeper mode cannot lead from a new disk: it never reports its id.
+    """
+    return [] if cluster.phase == Phase.COPY else health.preferred(topics, cluster.dead_brokers)
 
 
 def runs(machine: MachineSeen, step: Due) -> list[Finding]:

@@ -15,6 +15,13 @@ MIGRATES = Setting(
     "change back to ZooKeeper until their own files lose it.",
     SECTION,
 )
+WAITS = Setting(
+    "initial.broker.registration.timeout.ms",
+    str(2**31 - 1),
+    "On the way back the controllers stop first. By default a broker that starts then ends itself "
+    "after a minute.",
+    SECTION,
+)
 IDENTITY = (
     "migration"  # a controller's second one. It has the brokers' subject, which owns the tree
 )
@@ -24,6 +31,7 @@ PROTOCOLS = "listener.security.protocol.map"
 
 def of_broker(zookeeper: Sequence[Setting], kraft: Sequence[Setting]) -> list[Setting]:
     """A broker in ZooKeeper mode that registers with the controllers too, and obeys them."""
+    kraft = [*(row for row in kraft if row.name != WAITS.name), WAITS]
     have = {(row.name, row.value) for row in zookeeper}
     new = {
         row.name: replace(row, section=SECTION)

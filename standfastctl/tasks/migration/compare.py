@@ -25,6 +25,7 @@ from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks.backup import tree
 
 ANSWER = 30.0  # seconds for the whole metadata, or for one group's positions
+LOADS = 5.0  # seconds in which a new coordinator may list none of its groups
 SHOWN = 20  # differences
 BACK = "standfastctl migrate --back"
 KEEP = sh(
@@ -68,7 +69,9 @@ def same(cluster: Cluster, accepted: bool) -> None:
     before: Facts = json.loads(text)
     found = _summary(cluster)
     after = facts.of_kraft(found.content(), found.passwords, found.producer_id)
-    lost = facts.lost(before, after | positions(cluster))
+    for _ in turns(LOADS, 1):
+        if not (lost := facts.lost(before, after | positions(cluster))):
+            break
     lines = [*lost[:SHOWN], *([f"and {len(lost) - SHOWN} more"] if len(lost) > SHOWN else [])]
     what = "\n  ".join(
         ["the controllers' metadata differs from ZooKeeper's before the copy:", *lines]
@@ -85,6 +88,15 @@ def same(cluster: Cluster, accepted: bool) -> None:
 
 def positions(cluster: Cluster) -> Facts:
     """The committed offsets of every consumer group. Raises OSError."""
+    for _ in turns(ANSWER, 0.5):  # a new controller informs the brokers, a new coordinator loads
+        try:
+            return _positions(cluster)
+        except RemoteError as error:
+            last = error
+    raise last
+
+
+def _positions(cluster: Cluster) -> Facts:
     from confluent_kafka import KafkaException, TopicPartition
 
     admin, seconds, found = connect.admin(cluster), stretched(ANSWER), Facts()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from standfast.on_disk.aside import STAMP
 from standfast.quorum.migrating import CONTROLLER as CLAIM
 from standfast.quorum.migrating import MIGRATION, ruler
+from standfast.quorum.registry import EPOCH
 from standfast.servers import registered
 from standfast.supervision import some
 from standfastctl import connect, tasks
@@ -25,9 +26,9 @@ from standfastctl.tasks.backup import tree
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-UNIT, EPOCH, BLOCK = UNITS[CONTROLLER], "/controller_epoch", "/latest_producer_id_block"
+UNIT, BLOCK = UNITS[CONTROLLER], "/latest_producer_id_block"
 # While the controllers are stopped and still hold ZooKeeper's claim, no dead leader is replaced. So
-# a timer starts them again if this command dies. After the claim is gone they would only idle.
+# a timer starts them again if this command dies.
 TIMER, PAUSE, MARGIN = "standfast-controller-again", 120, 30
 DISARM = f"{{ systemctl stop {TIMER}.timer 2>/dev/null || true; }}"
 ARM = f"systemd-run -qG -u {TIMER} --on-active={PAUSE} systemctl start {UNIT}"
@@ -49,7 +50,7 @@ def hand_back(cluster: Cluster) -> None:
         except BaseException:
             tasks.run_on(cluster, cluster.voters, START)
             raise
-    tasks.all_of(tasks.run_on(cluster, cluster.voters, sh(DISARM)))
+    tasks.all_of(tasks.run_on(cluster, cluster.voters, sh(DISARM, commands.stop_for_good(UNIT))))
 
 
 def release(client: KazooClient, log: Callable[[], Mapping[str, Any]], until: float) -> None:

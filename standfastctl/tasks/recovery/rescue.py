@@ -18,7 +18,8 @@ from standfast.quorum import connect as quorums
 from standfast.quorum.interface import Quorum, Seen, Unknown
 from standfast.servers import ask_kafka
 from standfastctl import connect, tasks
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Phase
+from standfastctl.cluster.observed.snapshot import registry
 from standfastctl.cluster.recovery.partitions import (
     Copy,
     Election,
@@ -31,6 +32,7 @@ from standfastctl.cluster.recovery.partitions import (
 from standfastctl.cluster.roll.commands import tool
 from standfastctl.cluster.words import Places, listed
 from standfastctl.errors import RefusedError, RemoteError, ending
+from standfastctl.queries import ask
 from standfastctl.tasks import lock
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.recovery.screen import last_chance, show
@@ -54,7 +56,17 @@ def main(elect: str, gone: str, yes: bool) -> int:
     """
     cluster, console = connect.begin("rescue of"), tasks.console()
     with ending("rescue", "standfastctl rescue"):
-        return _rescue(cluster, console, elect, gone, yes)
+        return _rescue(_ruling(cluster), console, elect, gone, yes)
+
+
+def _ruling(cluster: Cluster) -> Cluster:
+    """At one stage of a migration the controllers take over by themselves. Raises RemoteError."""
+    if cluster.phase != Phase.COPY:
+        return cluster
+    old, new = cluster.quorums.values()
+    if (there := registry(ask.registry(old))).complaint:
+        raise RemoteError(there.complaint)
+    return new if there.controller in new.controller_ids.values() else old
 
 
 def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool) -> int:
