@@ -49,7 +49,7 @@ consumers/standfast/gate/broker.py:
   tests: [standfast/gate/test_broker]
   without:
     - why: No broker starts while ZooKeeper has lost its tree, or has not all of it again.
-      text: disk.refusal(args.data, args.broker_id, seen)
+      text: refusal(args.data, args.broker_id, seen)
       becomes: "str()"
 
 consumers/standfast/on_disk/copies.py:

@@ -25,7 +25,7 @@ standfastctl/cluster/plan/refused.py:
   tests: [cluster/plan/test_kraft_plan]
   without:
     - why: A deploy does not change between ZooKeeper and KRaft.
-      text: if old != cluster.metadata
+      text: if at != wanted
       becomes: if False
 
 templates/kafka-controller/kafka-controller.service.j2:

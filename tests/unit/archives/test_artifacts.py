@@ -72,6 +72,18 @@ def test_kraft_needs_a_kafka_4_that_knows_the_metadata_version(
         assert found.kafka.version == version
 
 
+@pytest.mark.parametrize("version", ["3.8.1", "3.9.0", "3.9.1", "3.9.2", "3.9.10", "4.4.0"])
+def test_a_migration_needs_a_late_kafka_3_9(tmp_path: Path, version: str) -> None:
+    write(tmp_path / "kafka.tar", [Member(f"libs/kafka_2.13-{version}.jar", 0o644, b"")])
+    write(tmp_path / "zookeeper.tar", [Member("libs/zookeeper-3.9.5.jar", 0o644, b"")])
+    kafka = replace(lab().kafka, archive=tmp_path / "kafka.tar")
+    zookeeper = replace(lab().zookeeper, archive=tmp_path / "zookeeper.tar")
+    fits = version in ("3.9.2", "3.9.10")
+    with nullcontext() if fits else pytest.raises(BuildError, match="a migration needs Kafka 3"):
+        found = artifacts(replace(lab(), metadata="kraft", kafka=kafka, zookeeper=zookeeper))
+        assert found.kafka.version == version
+
+
 @pytest.mark.parametrize("kind", ["sha256", "sha512"])
 def test_an_archive_with_another_checksum_than_the_inventorys_is_not_used(
     tmp_path: Path, kind: str

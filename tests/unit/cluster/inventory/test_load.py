@@ -44,7 +44,7 @@ def test_the_example_that_documents_the_inventory_loads_and_explains_every_key()
     text = path.read_text()
     keys = {*draft.REQUIRED, *draft.OPTIONAL} - {"databases", "hardened", "foreign"}
     for entry in (*vars(model).values(), draft.Feed, draft.AcceptRisk):
-        derived = (model.Cluster, model.Securing, model.Quorum)
+        derived = (model.Cluster, model.Securing, model.Migrating, model.Quorum)
         if dataclasses.is_dataclass(entry) and entry not in derived:
             keys |= {fit.written(field, {}) for field in fit.keys(entry)}
     assert [key for key in sorted(keys) if f"{key}:" not in text] == []

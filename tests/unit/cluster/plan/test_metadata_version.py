@@ -8,7 +8,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from standfast.on_disk.format import METADATA_VERSION
+from standfast.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Controller
@@ -45,7 +45,8 @@ def running(archive, version=""):
 
 
 def seen(there, level):
-    features = {"metadata.version": level} if level else {}
+    """Level 21 is that of a migrated cluster, which has no other feature."""
+    features = {"metadata.version": level} | (FEATURES if level != 21 else {}) if level else {}
     return Snapshot(0.0, {}, Registry(features=features), {}, TopicsSeen(), there)
 
 
@@ -162,6 +163,14 @@ def ended(monkeypatch):
 def test_a_whole_roll_raises_that_feature_alone(ended):
     assert ended(running(NEW, "4.4"), 30, "4.4") == 0
     ended.sent.assert_called_once_with("metadata.version", 33, finalize.SECONDS)
+
+
+def test_a_migrated_cluster_gets_the_features_of_a_new_one_after_the_version(ended):
+    assert ended(running(NEW), 21, "") == 0
+    ended.sent.assert_not_called()
+    assert ended(running(NEW, "4.3"), 21, "4.3") == 0
+    on = [(name, level) for name, level in FEATURES.items() if level]
+    assert [call.args[:2] for call in ended.sent.mock_calls] == [("metadata.version", 30), *on]
 
 
 def test_no_other_roll_raises_it(ended, monkeypatch):

@@ -250,6 +250,7 @@ def test_every_sentence_belongs_to_a_setting_that_there_is() -> None:
     keys = ("hosts.NAME.", "ports.")
     others = {n for n in fixed() if not n.startswith(keys)} - {
         "metadata",
+        "a migration",
         "security",
         "voters",
         "the protocol of an upgrade",

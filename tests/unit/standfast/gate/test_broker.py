@@ -131,6 +131,7 @@ class Hosts:
             argparse.Namespace(
                 zookeeper="a:1", broker_id=me, flush=True, deadline=deadline, data=self.data(me),
                 aside=self.folder / str(me) / "damaged", whole=self.folder / str(me) / "whole",
+                controllers=None,
             )
         )  # fmt: skip
 

@@ -11,11 +11,12 @@ import pytest
 
 from standfast import supervision, textfile
 from standfast.__main__ import main
-from standfast.gate import broker, kraft_disk
+from standfast.gate import broker, kraft_disk, whose
 from standfast.kraft.image import NO_LEADER
 from standfast.on_disk import formatted, metadata_log, small_files
 from standfast.quorum import election, kept, kraft
 from standfast.quorum.connect import connect
+from standfast.quorum.interface import Seen
 from standfast.servers import deregister
 from tests.unit.clock_base import Clock
 from tests.unit.controllers_base import CLUSTER_ID, Controller, address
@@ -233,3 +234,15 @@ def test_a_new_disk_starts_in_a_new_cluster(hosts: Hosts) -> None:
     shutil.rmtree(hosts.data(1))
     formatted.write(hosts.data(1), formatted.Identity.new(CLUSTER_ID, 1))
     assert (hosts.gate(1), kept.doubts(hosts.data(1))) == (0, {})
+
+
+def test_a_disk_from_zookeeper_mode_keeps_its_ids_there_and_back(hosts: Hosts) -> None:
+    data = hosts.data(1)
+    identity = formatted.read(data)
+    whose.prepare(data, 1, Seen, (), {})
+    assert (formatted.inherited(data), formatted.read(data)) == (identity, None)
+    assert formatted.remembered(data) is kept.doubts(data) is None
+    assert not (data / metadata_log.FOLDER).exists()
+    assert "those of broker 1" in kraft_disk.refusal(data, 2, Seen(cluster=CLUSTER_ID))
+    assert hosts.gate(1) == 0
+    assert formatted.read(data) == formatted.remembered(data) == identity

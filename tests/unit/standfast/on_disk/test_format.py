@@ -102,3 +102,14 @@ def test_what_kafkas_tool_says_is_passed_on(data: Path, capsys: pytest.CaptureFi
     assert formats(data, "--first") == 1
     assert "Kafka's tool failed: Unsupported feature" in capsys.readouterr().err
     assert formatted.read(data) is None
+
+
+def test_a_migration_keeps_a_brokers_disk_and_begins_at_its_version(data: Path) -> None:
+    command.JAVA.write_text(f'{JAVA}echo "$@" > {data.parent}/words\n')
+    with (data.parent / "properties").open("a") as file:
+        file.write(f"{command.MIGRATES}=true\n")
+    assert formats(data, "--first") == 0
+    assert (data.parent / "words").read_text().endswith(" --release-version=3.9-IV0\n")
+    formatted.for_zookeeper(data)
+    before = files(data)
+    assert (formats(data), files(data)) == (0, before)

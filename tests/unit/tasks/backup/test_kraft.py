@@ -59,7 +59,7 @@ class Machines:
             return json.dumps({"later-0": COPY})
         return f"cluster.id={CLUSTER}\n" if command == restore_checks.HAS else ""
 
-    def run_with(self, _, name, command, content):
+    def feed(self, _, name, command, content, seconds):
         if name == self.fails:
             raise OSError("the connection was lost")
         line = shlex.split(command)[-1].replace(METADATA, str(self.at(name, METADATA)))
@@ -84,7 +84,7 @@ def machines(monkeypatch, tmp_path):
     found = Machines(tmp_path)
     monkeypatch.setattr("os.fsync", lambda _: None)
     monkeypatch.setattr(connect, "run", found.run)
-    monkeypatch.setattr(kraft, "_run_with", found.run_with)
+    monkeypatch.setattr(kraft.tasks, "feed", found.feed)
     monkeypatch.setattr(ensemble, "serving", none)
     for quiet in ("serves", "until"):
         monkeypatch.setattr(ensemble, quiet, lambda *_: None)

@@ -1,0 +1,191 @@
+"""`standfastctl migrate`: what it refuses, and the order of its steps."""
+
+from __future__ import annotations
+
+import json
+from contextlib import nullcontext
+from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import MagicMock
+
+import pytest
+
+from standfast.kraft.summary import Summary
+from standfastctl import tasks
+from standfastctl.cluster.migration import phases
+from standfastctl.errors import RefusedError, RemoteError, Unreachable
+from standfastctl.tasks.migration import before, compare, migrate
+from tests.unit import migration_base as base
+from tests.unit.migration_base import (
+    COPY,
+    END,
+    FINAL,
+    MOVED,
+    RETURNED,
+    RETURNING,
+    START,
+    WAITING,
+    at,
+    machine,
+)
+from tests.unit.zookeeper_base import Client, Tree
+
+
+def options(flag=""):
+    return migrate.Options(flag == "finalize", flag == "back", False, True, 1, "", False)
+
+
+def planned(now, flag="", **machines):
+    seen = base.seen(**{"kafka1": machine(now), **machines})
+    return migrate._planned(base.inventories()[1], seen, now, options(flag))
+
+
+@pytest.fixture
+def world(monkeypatch):
+    """ZooKeeper's `tree`, what each machine has `said` to a command, and what is `ill`."""
+    found = SimpleNamespace(tree=Tree(), said="4000000 kB", ill=[])
+    monkeypatch.setattr(before.tree, "session", lambda _: nullcontext(Client(found.tree)))
+    monkeypatch.setattr(tasks, "run_on", lambda _, names, __: dict.fromkeys(names, found.said))
+    monkeypatch.setattr(before, "_health", lambda *_: found.ill)
+    return found
+
+
+@pytest.mark.parametrize("now", [FINAL, END])
+def test_there_is_no_way_back_after_the_final_stage(now):
+    with pytest.raises(RefusedError, match="no way back"):
+        planned(now, "back")
+    assert planned(now)[-1] == END
+
+
+@pytest.mark.parametrize("now", [START, WAITING, COPY, RETURNING, RETURNED])
+def test_only_brokers_in_kraft_mode_are_finalized(now, world):
+    with pytest.raises(RefusedError, match="not in KRaft mode"):
+        planned(now, "finalize")
+    assert planned(now)[-1] == MOVED
+
+
+def test_every_machine_has_to_say_its_stage(monkeypatch):
+    monkeypatch.setattr(migrate, "mismatches", lambda *_: [])
+    with pytest.raises(Unreachable, match="kafka2 does not"):
+        migrate._standing(base.inventories()[1], base.seen(kafka1=machine(MOVED)))
+
+
+@pytest.mark.parametrize("node", ["/migration", "/controller", ""])
+def test_what_an_earlier_attempt_left_is_taken_back_before_another(node, world):
+    assert planned(START, "back") == []
+    left = {} if node else {"kafka1": replace(machine(START), voter_cluster_id="abc")}
+    world.tree.put(node or "/other", {"kraftControllerEpoch": 1})
+    with pytest.raises(RefusedError, match="earlier attempt: standfastctl migrate --back"):
+        planned(START, **left)
+    assert planned(START, "back", **left) == [RETURNED, START]
+
+
+def test_an_ill_cluster_or_one_that_lacks_memory_does_not_begin(world):
+    world.ill = ["broker 2 is away"]
+    with pytest.raises(RefusedError, match="broker 2 is away"):
+        planned(START)
+    world.said = "100000 kB"
+    with pytest.raises(RefusedError, match=r"witness2 has .* of memory free"):
+        planned(START)
+
+
+@pytest.mark.parametrize(
+    ("version", "protocol", "says"),
+    [("3.9.1", "3.9", "runs Kafka 3.9.1"), ("3.9.2", "3.8", "speaks protocol 3.8")],
+)
+def test_an_unfinished_upgrade_does_not_begin(version, protocol, says, world, monkeypatch):
+    monkeypatch.setattr(before.in_use, "kafka", lambda _: before.in_use.Kafka(version, protocol))
+    with pytest.raises(RefusedError, match=says):
+        planned(START)
+
+
+def test_a_cluster_without_tls_does_not_begin(world):
+    with pytest.raises(RefusedError, match="kafka2 is not closed to plaintext"):
+        planned(START, kafka2=base.verify_base.machine("kafka2"))
+
+
+@pytest.fixture
+def steps(monkeypatch):
+    """Returns what a run does, a word for each step. The roll of stage `fails` does that."""
+
+    def steps(now, flag="", fails=None):
+        done = MagicMock()
+        for name in ("leave", "compare", "backup", "stage", "note"):
+            monkeypatch.setattr(migrate, name, getattr(done, name))
+        done.stage.bring.side_effect = lambda of, *_: int(of.migrating == fails)
+        ahead = phases.ahead(now, options(flag).goal)
+        code = migrate._go(base.inventories()[1], now, ahead, options(flag), MagicMock())
+        assert code == (fails is not None)
+        words = []
+        for number, (name, given, _) in enumerate(done.mock_calls):
+            if name == "stage.bring":
+                noted = done.mock_calls[number - 1]
+                assert (noted[0], noted.args[1]) == ("note", given[0].migrating)
+                words.append(f"{given[0].phase:d}")
+            elif name != "note":
+                words.append(f"retire:{given[1]}" if "retire" in name else name.partition(".")[2])
+        return " ".join(words)
+
+    return steps
+
+
+def test_the_copy_is_compared_before_the_brokers_leave_zookeeper_and_after(steps):
+    assert steps(START) == "0 make 1 remember 2 copied same 3 same forget"
+    assert steps(MOVED) == "3 same forget"
+    assert steps(START, fails=COPY) == "0 make 1 remember 2"
+
+
+def test_zookeeper_stops_only_after_the_controllers_have_left_it(steps):
+    assert steps(MOVED, "finalize") == "3 same forget 4 retire:zookeeper 5"
+    assert steps(MOVED, "finalize", fails=FINAL) == "3 same forget 4"
+
+
+def test_the_controllers_stop_only_after_the_brokers_have_left_kraft_mode(steps):
+    assert steps(MOVED, "back") == "2 hand_back 1 retire:kafka-controller hand_back forget 0"
+    assert steps(MOVED, "back", fails=RETURNING) == "2"
+
+
+@pytest.fixture
+def copy(monkeypatch):
+    """The controllers' metadata, and a group at offset 5."""
+    found = Summary(producer_id=1000)
+    monkeypatch.setattr(compare, "_summary", lambda _: found)
+    monkeypatch.setattr(compare, "positions", lambda _: {"group g: t-0": 5})
+    monkeypatch.setattr(compare, "turns", lambda *_: range(2))
+    return found
+
+
+def test_a_lost_fact_stops_the_migration_unless_it_is_accepted(world, copy, capsys):
+    world.said = json.dumps({"group g: t-0": 4, "the next producer id": 1000})
+    compare.same(at(MOVED), accepted=False)
+    assert "1 group positions" in capsys.readouterr().out
+    world.said = json.dumps({"group g: t-0": 6, "topic t: its id": "x"})
+    with pytest.raises(RefusedError, match="t-0: 6 -> 5\n  topic t: its id: x -> gone"):
+        compare.same(at(MOVED), accepted=False)
+    compare.same(at(MOVED), accepted=True)
+    assert "x -> gone" in capsys.readouterr().out
+
+
+def test_the_copy_counts_once_zookeeper_has_its_offset(world, copy):
+    world.tree.put("/controller", {"kraftControllerEpoch": 1})
+    with pytest.raises(RemoteError, match="have not copied"):
+        compare.copied(at(MOVED), 1)
+    world.tree.put("/migration", {"kraft_metadata_offset": 9})
+    compare.copied(at(MOVED), 1)
+
+
+def test_controllers_whose_claim_was_deleted_do_not_get_the_brokers(world, copy):
+    copy.topics["t"] = MagicMock()
+    with pytest.raises(RefusedError, match="partly taken back"):
+        compare.copied(at(MOVED), 1)
+
+
+def test_the_facts_from_before_are_not_overwritten_once_the_copy_has_begun(
+    world, copy, monkeypatch
+):
+    monkeypatch.setattr(compare.tree, "read", lambda _: {})
+    monkeypatch.setattr(tasks, "feed", feed := MagicMock())
+    compare.remember(at(COPY))
+    world.tree.put("/controller", {"kraftControllerEpoch": 1})
+    compare.remember(at(COPY))
+    assert sorted(call.args[1] for call in feed.mock_calls) == list(at(COPY).hosts)
