@@ -37,15 +37,15 @@ standfastctl/cluster/plan/refused.py:
   tests: [cluster/migration/test_phases]
   without:
     - why: A plain deploy skips no stage of a migration.
-      text: not (staging and cluster.migrating)
-      becomes: not cluster.migrating
+      text: staging or wanted == phases.latest(there.values())
+      becomes: "True"
 
 standfastctl/cluster/modes.py:
   tests: [cluster/migration/test_phases]
   without:
     - why: No command changes one quorum alone during a migration.
-      text: if not (move and move.under_way)
-      becomes: if True
+      text: if move and move.under_way
+      becomes: if False
 
 standfastctl/cluster/files/render.py:
   tests: [cluster/migration/test_phases]
@@ -118,6 +118,20 @@ consumers/standfast/quorum/migrating.py:
     - why: Settings that were lowered under ZooKeeper are restored under KRaft.
       text: self._adopt()
       becomes: pass
+
+consumers/standfast/quorum/registry.py:
+  tests: [standfast/quorum/test_migrating]
+  without:
+    - why: A restore in ZooKeeper does not cross the controllers' copy.
+      text: transaction.check(EPOCH, self.epoch)
+      becomes: pass
+
+standfastctl/tasks/__init__.py:
+  tests: [tasks/migration/test_stage_known]
+  without:
+    - why: A control node with a stale note does not write to the wrong quorum.
+      text: cluster.migrating and not no
+      becomes: "False"
 
 consumers/standfast/gate/whose.py:
   tests: [standfast/gate/test_broker_kraft]

@@ -22,7 +22,7 @@ standfastctl/cluster/roll/gates.py:
       text: if late := health.behind(seen.topics, host.broker_id)
       becomes: if late := {}
     - why: The next broker waits until the leaders are back where they belong.
-      text: found += health.preferred(seen.topics, dead) if not seen.topics.complaint else []
+      text: found += led(cluster, seen.topics) if not seen.topics.complaint else []
       becomes: pass
     - why: A consumer that stands still after a change is found.
       text: if stuck

@@ -28,7 +28,7 @@ def test_it_runs_with_zookeeper_alone(name, module, metadata, monkeypatch, capsy
         assert ended.value.code == 1
         assert "KRaft" in said
         assert f"next: {advice}" in said
-        assert not set(advice.split()) & modes.LIMITED
+        assert not set(advice.split()) & modes.of(cluster).refused.keys()
 
 
 def test_the_table_names_only_commands():

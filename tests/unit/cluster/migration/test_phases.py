@@ -13,7 +13,7 @@ from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import CONTROLLER, Phase
 from standfastctl.cluster.plan.disks import Disks, may_begin
 from standfastctl.cluster.plan.refused import refusals
-from standfastctl.cluster.settings.migration import MIGRATES
+from standfastctl.cluster.settings.migration import MIGRATES, WAITS
 from tests.unit import migration_base as base
 from tests.unit.migration_base import (
     COPY,
@@ -122,6 +122,11 @@ def test_a_brokers_gate_asks_the_quorums_that_may_rule_it(move):
     assert ("process.roles" in settings) == (move.phase > Phase.COPY)
 
 
+@pytest.mark.parametrize("move", [COPY, RETURNING], ids=phases.named)
+def test_a_broker_with_the_flag_does_not_end_itself_for_lack_of_controllers(move):
+    assert properties(sets(move)["kafka"].files["server.properties"])[WAITS.name] == "2147483647"
+
+
 def refused(cluster, there, staging=False):
     seen = {"kafka1": machine(there)} if there else {}
     wanted = {"kafka1": list(base.rendered(cluster, "kafka1").values())}
@@ -136,6 +141,13 @@ def test_only_migrate_deploys_another_stage(old, new):
     (found,) = refusals(at(new), wanted, seen)
     assert (found.what, found.old, found.new) == ("metadata", phases.named(old), phases.named(new))
     assert refusals(at(new), wanted, seen, securing=True) == []
+
+
+def test_any_deploy_completes_the_stage_that_an_interrupted_one_began():
+    seen = {"kafka1": machine(COPY), "witness1": machine(MOVED, "witness1")}
+    for move, expected in ((MOVED, []), (COPY, ["metadata"])):
+        wanted = {name: list(sets(move, name).values()) for name in seen}
+        assert [one.what for one in refusals(at(move), wanted, seen)] == expected
 
 
 def test_an_inventory_of_one_mode_is_refused_until_the_machines_have_that_mode():
@@ -164,5 +176,5 @@ def test_commands_that_change_one_quorum_alone_wait_for_the_end(move):
         assert found == modes.MODES[at(move).metadata].refused.keys()
     else:
         assert found >= {"add", "remove", "move-voter", "restore", "last-stand", "rejoin"}
-    assert ("rescue" in found) == (move in (COPY, RETURNING))
+    assert "rescue" not in found
     assert found <= modes.LIMITED

@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from standfastctl.cluster.migration import phases
-from standfastctl.cluster.observed.seen import VoterSeen
+from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen, VoterSeen
 from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.due import Due, following
 from standfastctl.cluster.status import causes, notes
 from tests.unit import migration_base as base
-from tests.unit.migration_base import COPY, FINAL, MOVED, START, at, machine
+from tests.unit.migration_base import COPY, FINAL, MOVED, RETURNING, START, at, machine
 
 both = pytest.mark.parametrize("move", [COPY, MOVED], ids=["controllers", "zookeeper"])
 
@@ -82,3 +82,9 @@ def test_the_status_notes_the_machines_stage_whatever_this_control_node_knows():
         (found,) = noted(cluster, MOVED)
         assert phases.named(MOVED) in found.what
         assert "may ask the wrong quorum" in found.what
+
+
+@pytest.mark.parametrize("move", phases.CHANGES, ids=phases.named)
+def test_no_roll_waits_for_a_preferred_leader_that_may_be_unable_to_lead(move):
+    topics = TopicsSeen({"t": TopicSeen("t", (Partition(2, (1, 2, 3), (1, 2, 3)),))})
+    assert bool(gates.led(at(move), topics)) == (move not in (COPY, RETURNING))

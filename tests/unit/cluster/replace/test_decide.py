@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import SetSeen, Snapshot
@@ -22,6 +23,7 @@ from standfastctl.cluster.replace.decide import (
     unsettled,
 )
 from standfastctl.cluster.replace.route import Route, route
+from tests.unit.migration_base import COPY
 from tests.unit.snapshots_base import LAB, answers, seen
 from tests.unit.verify_base import machine, set_seen, sets
 
@@ -80,6 +82,11 @@ def test_no_ensemble_is_narrowed_while_a_voter_that_is_off_may_hold_newer_data()
     dead, left = ["kafka1", "kafka2", "witness1", "witness2"], seen("one-left")
     assert route(LAB, dead, left) is Route.NARROW
     assert "kafka1 may hold the newest" in said(without("kafka1"), ",".join(dead[1:]), left)
+
+
+def test_no_ensemble_is_narrowed_during_a_migration() -> None:
+    dead, migrating = "kafka1,kafka2,witness1,witness2", replace(LAB, migrating=COPY)
+    assert modes.MIGRATING["last-stand"].why in said(migrating, dead, seen("one-left"))
 
 
 def test_a_cluster_begins_empty_only_on_the_operators_word_and_with_every_disk_gone() -> None:

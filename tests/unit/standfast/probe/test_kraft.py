@@ -126,13 +126,14 @@ def test_replicas_that_the_quorum_keeps_out_of_the_isr_are_no_dead_fetcher(
     assert world.killed == killed
 
 
-def test_only_a_kraft_host_has_these_checks(tmp_path: Path) -> None:
+def test_only_a_kraft_broker_and_any_controller_have_these_checks(tmp_path: Path) -> None:
     def checks(host: Host) -> set[type]:
         watches = [probe.Watch(s, 2, lambda _: None, 12, None) for s in host.servers.values()]
         return {type(one) for one in probe._by_mode(host, watches)} & {Unregistered, Committed}
 
     servers = {"kafka": BROKER, "kafka-controller": controller(tmp_path)}
     assert checks(Host("a", servers=servers, metadata="kraft")) == {Unregistered, Committed}
+    assert checks(Host("a", servers=servers)) == {Committed}, "during a migration"
     assert checks(Host("a", servers={"kafka": BROKER})) == set()
 
 

@@ -6,8 +6,10 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from standfast.quorum.interface import ALONE, Record, Sight, Unknown
+from standfast.quorum.interface import ALONE, Action, Record, Sight, Unknown
 from standfast.quorum.migrating import MigratingQuorum
+from standfast.quorum.registry import EPOCH, RECORD
+from standfast.quorum.zookeeper import ZooKeeperQuorum
 from tests.unit.zookeeper_base import Client, Tree
 
 CLAIM, OFFSET = {"kraftControllerEpoch": 1}, {"kraft_metadata_offset": 9}
@@ -17,7 +19,7 @@ class World:
     """Both quorums. `calls` records what each is asked, in order."""
 
     def __init__(self):
-        self.tree, self.calls = Tree({"/controller": {"brokerid": 1}}), MagicMock()
+        self.tree, self.calls = Tree({"/controller": {"brokerid": 1}, EPOCH: 1}), MagicMock()
         self.old, self.new = self.calls.old, self.calls.new
         self.old.client = Client(self.tree)
         self.old.look.return_value = Sight(frozenset({1}))
@@ -25,6 +27,7 @@ class World:
         self.quorum = MigratingQuorum(self.old, self.new)
 
     def take_over(self, *_):
+        self.tree.put(EPOCH, 2)
         self.tree.put("/controller", CLAIM)
         self.tree.put("/migration", OFFSET)
 
@@ -40,7 +43,7 @@ def world():
 
 def test_it_follows_the_metadata_there_and_back_and_knows_nothing_during_the_copy(world):
     assert world.quorum.look().registered == {1}
-    assert world.tree.asked[0] == "sync /controller"
+    assert world.tree.asked[:2] == [f"get {EPOCH}", "sync /controller"]
     world.tree.put("/controller", CLAIM)
     world.unknown("copying")
     world.tree.put("/migration", {"kraft_metadata_offset": -1})
@@ -82,3 +85,17 @@ def test_a_dead_broker_loses_both_sessions(world, old, new):
     world.old.deregister.return_value, world.new.deregister.return_value = (old, "a"), (new, "b")
     said = "ZooKeeper: a; controllers: b"
     assert world.quorum.deregister(1, "host:1", 0.0, 0.0) == (old and new, said)
+
+
+def test_a_restore_that_was_decided_before_the_controllers_claimed_zookeeper_fails(world):
+    old = ZooKeeperQuorum([], 1)
+    old.client = world.old.client
+    quorum = MigratingQuorum(old, world.new)
+    world.tree.put("/brokers/ids/1", {})
+    quorum.look()
+    quorum.apply(Action("lower", "alone", {}, record := Record(1, 5.0, {})))
+    assert quorum.look().record == record
+    world.take_over()
+    with pytest.raises(Unknown):
+        quorum.apply(Action("restore", "all are back"))
+    assert RECORD in world.tree.nodes

@@ -56,7 +56,8 @@ def test_zookeeper_takes_over_with_versions_that_the_brokers_accept(world):
         leave.hand_back(at(RETURNED))
         assert not world.tree.nodes.keys() & CLAIMS.keys()
         assert (world.tree[STATE], world.tree.nodes[STATE][1]) == ({"leader": 1, "isr": [2, 1]}, 3)
-    assert world.ran == [leave.STOP, leave.sh(leave.DISARM)] * 2
+    for_good = leave.sh(leave.DISARM, leave.commands.stop_for_good(leave.UNIT))
+    assert world.ran == [leave.STOP, for_good] * 2
 
 
 def test_a_brokers_own_claim_stays(world):

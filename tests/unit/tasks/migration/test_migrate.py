@@ -166,6 +166,22 @@ def test_a_lost_fact_stops_the_migration_unless_it_is_accepted(world, copy, caps
     assert "x -> gone" in capsys.readouterr().out
 
 
+def test_a_group_that_a_new_coordinator_lists_late_is_not_lost(world, copy, monkeypatch, capsys):
+    world.said = json.dumps(group := {"group g: t-0": 5})
+    monkeypatch.setattr(compare, "positions", MagicMock(side_effect=[{}, group]))
+    compare.same(at(MOVED), accepted=False)
+    assert "1 group positions" in capsys.readouterr().out
+
+
+def test_the_positions_are_asked_again_until_the_time_is_over(monkeypatch):
+    answers = [RemoteError("loads"), {"g": 5}, RemoteError("loads"), RemoteError("still loads")]
+    monkeypatch.setattr(compare, "_positions", MagicMock(side_effect=answers))
+    monkeypatch.setattr(compare, "turns", lambda *_: range(2))
+    assert compare.positions(at(MOVED)) == {"g": 5}
+    with pytest.raises(RemoteError, match="still loads"):
+        compare.positions(at(MOVED))
+
+
 def test_the_copy_counts_once_zookeeper_has_its_offset(world, copy):
     world.tree.put("/controller", {"kraftControllerEpoch": 1})
     with pytest.raises(RemoteError, match="have not copied"):
