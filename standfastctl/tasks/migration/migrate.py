@@ -95,7 +95,7 @@ def _standing(cluster: Cluster, seen: Snapshot) -> Migrating:
     for other in mismatches(cluster, seen.machines):
         raise RefusedError(f"refused: {other}")
     there = phases.standing(seen.machines)
-    if there and seen.unasked:  # so that `status` and `replace` ask the right quorum
+    if there and cluster.nodes.keys() - there.keys():  # `status` and `replace` need the stage
         note(cluster, phases.latest(there.values()), MIGRATION)
     for name in cluster.nodes:
         if name not in there:
