@@ -7,12 +7,14 @@ from __future__ import annotations
 import os
 import platform
 import shutil
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from standfast.servers.ask import servers
 from standfastctl.archives.artifacts import crypto_place
@@ -27,9 +29,11 @@ from standfastctl.cluster.settings.values import broker_settings, zookeeper_sett
 from standfastctl.connect import ROOT, authority
 from standfastctl.queries import ask
 
+T = TypeVar("T")
 ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")
 QUICK = ("-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto")
+LOG4J = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"  # Kafka 3.9's
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 PATIENCE = 60.0  # seconds, on a machine with much else to do
 
@@ -55,19 +59,20 @@ class Processes:
         self.folder = folder
         self.running: dict[str, subprocess.Popen[bytes]] = {}
 
-    def stop(self, name: str) -> None:
+    def stop(self, name: str, how: signal.Signals = signal.SIGKILL) -> None:
         """End a voter or a broker, if it runs."""
-        if process := self.running.pop(name, None):
-            process.kill()
-            process.wait()
+        if process := self.running.get(name):
+            process.send_signal(how)
+            process.wait(PATIENCE)
+            del self.running[name]
 
     def _identified(self, cluster: Cluster, name: str, text: str) -> str:
         """The text of a server's settings with the identities that a host has, where it has any."""
         folder = self.folder / "identity" / name
-        if cluster.security and not folder.exists():
-            signs = authority.of(cluster)
-            for identity in identities.of_machine(cluster, cluster.nodes[name]):
-                authority.write(folder / identity.name, signs.files(identity))
+        held = identities.of_machine(cluster, cluster.nodes[name]) if cluster.security else []
+        for identity in held:
+            if not (folder / identity.name).exists():
+                authority.write(folder / identity.name, authority.of(cluster).files(identity))
         return text.replace(IDENTITIES, str(folder))
 
 
@@ -143,8 +148,7 @@ class Servers(Ensemble):
         text = "".join(f"{row.name}={row.value}\n" for row in rows if not only or row.name in only)
         text = self._identified(cluster, host, text.replace(DATA, str(self.data(host))))
         (home / "server.properties").write_text(text)
-        log4j = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"
-        command = ["java", *java, log4j, *self._jars(cluster, host, "kafka")]
+        command = ["java", *java, LOG4J, *self._jars(cluster, host, "kafka")]
         with (home / "out").open("ab") as out:
             self.running[home.name] = subprocess.Popen(
                 [*command, "kafka.Kafka", str(home / "server.properties")],
@@ -164,3 +168,14 @@ def until(there: Callable[[], object]) -> None:
     while said := there():
         assert time.monotonic() < end, said
         time.sleep(0.1)
+
+
+def eventually(ask: Callable[[], T]) -> T:
+    """The first answer that is neither empty nor an OSError."""
+    end = time.monotonic() + PATIENCE
+    while time.monotonic() < end:
+        with suppress(OSError):
+            if answer := ask():
+                return answer
+        time.sleep(0.1)
+    return ask()

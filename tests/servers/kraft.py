@@ -9,6 +9,7 @@ own, with the settings that Standfast renders for them.
 from __future__ import annotations
 
 import base64
+import re
 import shutil
 import subprocess
 import uuid
@@ -24,9 +25,11 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import CONTROLLER_IDS, Cluster, Host, Security, Witness
 from standfastctl.cluster.settings.values import Setting, broker_settings, controller_settings
 from standfastctl.connect import ROOT
-from tests.servers.ensemble import QUICK, Processes, local, until
+from tests.servers.ensemble import LOG4J, QUICK, Processes, eventually, local, until
 
 STARTED = "--- started"  # before the output of each run
+SERVES = re.compile(r"Kafka Server started|\[KafkaServer id=\d+\] started")  # KRaft, or ZooKeeper
+REGISTERS = re.compile("(Our registration has been persisted)|timed out before sending the request")
 PATIENT = {  # for a machine with much else to do
     "broker.session.timeout.ms": "9000",
     "broker.heartbeat.interval.ms": "1000",
@@ -119,9 +122,18 @@ class Servers(Processes):
         def starting() -> str:
             last = out.read_text().rpartition(STARTED)[2]
             assert self.running[name].poll() is None, last[-3000:]
-            return "" if "Kafka Server started" in last else f"{name} is starting: {last[-3000:]}"
+            return "" if SERVES.search(last) else f"{name} is starting: {last[-3000:]}"
 
         until(starting)
+
+    def registers(self, name: str) -> bool:
+        """Wait for the outcome of a new controller's registration. Kafka 3.9 gives up for good
+        after five seconds, and no migration begins until that controller is restarted.
+        """
+        out = self.folder / name / "out"
+        outcome = eventually(lambda: REGISTERS.search(out.read_text().rpartition(STARTED)[2]))
+        assert outcome, f"{name} does not try to register"
+        return bool(outcome[1])
 
     def controller(self, cluster: Cluster, name: str, formatted: bool = True) -> None:
         """Start a controller anew. If `formatted`, a disk that is not is formatted first."""
@@ -177,7 +189,7 @@ class Servers(Processes):
     def _run(self, name: str, properties: Path, heap: str) -> None:
         self.stop(name)
         log4j = f"-Dlog4j2.configurationFile={self.kafka}/config/log4j2.properties"
-        java = ["java", *QUICK, f"-Xmx{heap}", log4j, "-cp", f"{self.kafka}/libs/*"]
+        java = ["java", *QUICK, f"-Xmx{heap}", LOG4J, log4j, "-cp", f"{self.kafka}/libs/*"]
         with properties.with_name("out").open("a") as out:
             print(STARTED, file=out, flush=True)
             self.running[name] = subprocess.Popen(
