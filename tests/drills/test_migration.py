@@ -15,6 +15,7 @@ from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.stream import Stream
+from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
 from tests.drills.conftest import anew
 from tests.drills.test_roll import LITTLE, MUCH, flowing, staged, went_well
@@ -29,12 +30,29 @@ pytestmark = [
 
 
 @pytest.fixture
-def both(cluster, deployed, tmp_path):
-    """The lab's inventory, asking for the migration."""
-    yield inventory_with(cluster, tmp_path, metadata="kraft")
+def lean(cluster, tmp_path):
+    """Hosts and witnesses with one collector: two cores carry no more beside 13 Java servers."""
+    tree = yaml.safe_load(cluster.path.read_text())
+    for key in ("databases", "monitors", "producers"):
+        tree.pop(key, None)
+    tree["sinks"] = {"local": tree["sinks"]["local"]}
+    tree["consumers"] = {"collector": tree["consumers"]["collector"]}
+    (secret := tmp_path / "password").write_text("correct-horse")
+    tree["applications"] = {"old": {"reads": ["trades"], "password_file": str(secret)}}
+    (inventory := tmp_path / "lean.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
+    anew(cluster, inventory, bare=[])
+    staged(inventory)
+    yield load(inventory)
     for backup in connect.ROOT.glob(f"backup-{cluster.name}-*.tar.gz"):
         shutil.move(backup, tmp_path)
     anew(cluster, cluster.path)
+
+
+@pytest.fixture
+def both(lean, tmp_path):
+    """Its inventory, asking for the migration."""
+    (folder := tmp_path / "both").mkdir()
+    return inventory_with(lean, folder, metadata="kraft")
 
 
 def on_kafka4(both: Path, **controller: str) -> Path:
@@ -48,27 +66,28 @@ def on_kafka4(both: Path, **controller: str) -> Path:
 
 def run(inventory: Path, *words: str) -> str:
     done = went_well(fab(inventory, *words, seconds=LONGEST))
-    print(done.text)
+    print(done.text, flush=True)
     return done.text
 
 
-def test_there_back_there_again_and_on_to_kafka_4(cluster, both, figure):
+def test_there_back_there_again_and_on_to_kafka_4(lean, both, figure):
     def measured(stream: Stream, what: str, inventory: Path, *words: str) -> str:
         with stream.fault(what):
             said = run(inventory, *words)
         fault = stream.faults[-1]
         figure(f"{what}: acknowledgements paused", fault.acknowledged.worst, PAUSE)
         figure(f"{what}: the whole", (fault.until - fault.at) / 1000)
+        print(fault, flush=True)
         return said
 
-    with flowing(cluster, "migration", MUCH) as stream:
+    with flowing(lean, "migration", MUCH) as stream:
         assert "as before the copy" in measured(stream, "migrate", both, "migrate")
-        refused = deploy(cluster.path)
+        refused = deploy(lean.path)
         assert (refused.code, "stage 3 of 5" in refused.text) == (1, True), refused.text
         assert "stage 3 of 5" in run(both, "status")
         run(both, "verify")
         measured(stream, "migrate --back", both, "migrate", "--back")
-        assert deploy(cluster.path).changes == 0
+        assert deploy(lean.path).changes == 0
         measured(stream, "migrate again", both, "migrate")
         measured(stream, "migrate --finalize", both, "migrate", "--finalize")
         assert fab(both, "migrate", "--back").code == 1
@@ -81,12 +100,12 @@ def test_there_back_there_again_and_on_to_kafka_4(cluster, both, figure):
     assert {name: level for name, level in features.items() if level} == {
         "metadata.version": 33, "transaction.version": 2, "group.version": 1,
     }  # fmt: skip
-    for name in cluster.voters:
-        assert "zookeeper" not in connect.run(cluster, name, "ps -eo user:20; ls /etc/standfast")
+    for name in lean.voters:
+        assert "zookeeper" not in connect.run(lean, name, "ps -eo user:20; ls /etc/standfast")
 
 
-def test_in_each_stage_the_command_is_killed_and_a_host_dies(cluster, lab, both, tmp_path):
-    hosts = list(cluster.hosts)
+def test_in_each_stage_the_command_is_killed_and_a_host_dies(lean, both, tmp_path):
+    hosts = list(lean.hosts)
     there = [(f"stage {number}: ", ["migrate"]) for number in (1, 2, 3)]
     back = [(f"stage {number}: ", ["migrate", "--back"]) for number in (2, 1)]
     final = [("stage 4: ", ["migrate", "--finalize"])]
@@ -97,16 +116,16 @@ def test_in_each_stage_the_command_is_killed_and_a_host_dies(cluster, lab, both,
                 running.says(f"^{stage}", LONGEST)
                 running.says("healthy after", LONGEST)
             print(running.text)
-            (cluster.security.authority / MIGRATION).unlink()  # as on another control node
+            (lean.security.authority / MIGRATION).unlink()  # as on another control node
             hosts.append(dead := hosts.pop(0))
-            it = Ground(cluster, lab, stream, tmp_path / "faults.jsonl", print)
+            it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
             it.kill(dead)
             it.flows()
             it.boot([dead])
             it.in_sync()
         run(both, *words)
 
-    with flowing(cluster, "interrupted", LITTLE) as stream:
+    with flowing(lean, "interrupted", LITTLE) as stream:
         interrupted(stream, there)
         interrupted(stream, back)
         run(both, "migrate")

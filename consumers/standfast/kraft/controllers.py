@@ -75,6 +75,13 @@ class Controllers:
         self._active(_deadline(timeout))
         return self.state
 
+    def registered(self, timeout: float) -> set[int]:
+        """The ids of the controllers that have registered with the active one."""
+        asked = requests.describe_cluster()
+        response = self._change(lambda _: asked, schemas.DESCRIBE_CLUSTER, timeout)
+        _complain(response)
+        return {node["id"] for node in response["nodes"]}
+
     def image(self, timeout: float) -> Image:
         """Return the metadata: all that was committed before the call began, and nothing that is
         not committed. A later call does not change it, and reads only what is new.

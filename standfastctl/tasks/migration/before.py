@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 
+from standfast.kraft.controllers import Controllers
 from standfast.quorum.migrating import MIGRATION, ruler
-from standfastctl import tasks
+from standfast.supervision import turns
+from standfastctl import connect, tasks
 from standfastctl.archives.artifacts import MIGRATES
-from standfastctl.cluster.model import CONTROLLER, Cluster, Stage
+from standfastctl.cluster.model import CONTROLLER, UNITS, Cluster, Stage
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -16,11 +19,13 @@ from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.sizes import parse_heap, show_size
-from standfastctl.errors import RefusedError
+from standfastctl.cluster.words import listed
+from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.queries import ask
 from standfastctl.tasks.backup import tree
 
 BESIDE_HEAP = 192 * 2**20  # bytes that a controller's Java needs
+REGISTERS = 40.0  # seconds for a controller to start and register
 FREE = sh("sed -n 's/^MemAvailable: *//p' /proc/meminfo")
 
 
@@ -48,6 +53,28 @@ def leftovers(cluster: Cluster, seen: Snapshot) -> list[str]:
         if node or ruler(client, tree.ANSWER) != "zookeeper":
             found.append("ZooKeeper has the nodes of an earlier attempt")
     return found
+
+
+def registered(cluster: Cluster, seconds: float) -> None:
+    """Wait until every controller has registered: the copy waits for that. Kafka 3.9.2 never
+    repeats a registration that timed out, so one that stays missing is restarted. Raises OSError.
+    """
+    ids, since = cluster.quorums[CONTROLLER].controller_ids, time.monotonic()
+    missing, why = list(ids), ""
+    with Controllers(list(cluster.controllers.values())) as controllers:
+        for _ in turns(seconds, 1):
+            try:
+                there = controllers.registered(tree.ANSWER)
+            except OSError as error:
+                why, since = f" ({error})", time.monotonic()
+                continue
+            if not (missing := [name for name, number in ids.items() if number not in there]):
+                return
+            if time.monotonic() - since > REGISTERS:
+                connect.run(cluster, missing[0], f"systemctl restart {UNITS[CONTROLLER]}", seconds)
+                since = time.monotonic()
+    what = f"the controllers of {listed(missing)} have not registered{why}"
+    raise RemoteError(f"{what}: journalctl -u {UNITS[CONTROLLER]} there")
 
 
 def _versions(cluster: Cluster, seen: Snapshot) -> Iterator[str]:

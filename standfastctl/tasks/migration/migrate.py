@@ -149,6 +149,8 @@ def _go(
             return code
         if move == START and not asked.back:
             backup.make(staged, "", asked.recipient)
+        elif move.phase in (Phase.CONTROLLERS, Phase.COPY) and not move.back:
+            before.registered(staged, asked.wait)
         elif move == MOVED:
             compare.same(staged, asked.accept_differences)
             compare.forget(staged)
