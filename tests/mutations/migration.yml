@@ -94,8 +94,11 @@ standfastctl/tasks/migration/leave.py:
       text: 2 * len(logs) <= len(cluster.voters)
       becomes: not logs
     - why: The claim of controllers that run again is not deleted.
-      text: transaction.check(EPOCH, epoch)
-      becomes: pass
+      text: .encode(), stat.version)
+      becomes: .encode())
+    - why: The next controller elects leaders, although KRaft signed their states with its epoch.
+      text: max(epoch, newest["end"][0])
+      becomes: epoch
     - why: Nothing is deleted once the timer may have started the controllers.
       text: time.monotonic() > until
       becomes: "False"

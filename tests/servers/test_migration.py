@@ -27,7 +27,7 @@ from standfast.on_disk import formatted, metadata_log, seed
 from standfast.quorum import connect as quorums
 from standfast.quorum.interface import ALONE, Action, Quorum, Record, Sight, Unknown
 from standfast.quorum.migrating import MIGRATION
-from standfast.quorum.registry import RECORD
+from standfast.quorum.registry import EPOCH, RECORD
 from standfast.servers import grants, passwords, questions, quotas
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
@@ -78,6 +78,7 @@ class Site:
             number = tree.read([self.voter])["/cluster/id"]["id"]
             line = f"format {self.servers.controller_properties(cluster, HOST)} --first"
             assert main(f"{line} --cluster-id={number} --kafka {self.servers.kafka}".split()) == 0
+            metadata_log.begin(self.log, 20)  # elections soon take a real quorum above ZooKeeper's
         self.servers.controller(cluster, HOST, formatted=False)
         self.servers.wait(HOST)
         if first and not self.servers.registers(HOST):
@@ -270,6 +271,9 @@ def test_the_way_back_makes_the_broker_the_controller(site):
         until(lambda: not client.exists("/controller"))
         assert json.loads(client.get("/controller")[0])["brokerid"] == 1
         assert not client.exists(MIGRATION)
+        assert (
+            int(client.get(EPOCH)[0]) >= json.loads(client.get(STATE)[0])["controller_epoch"] > 20
+        )
     site.send()
 
 

@@ -58,12 +58,16 @@ def release(client: KazooClient, log: Callable[[], Mapping[str, Any]], until: fl
     returns their newest log. Raises RefusedError, and registered.errors().
     """
     now = ruler(client, tree.ANSWER)
-    epoch = client.get_async(EPOCH).get(timeout=tree.ANSWER)[1].version
+    content, stat = client.get_async(EPOCH).get(timeout=tree.ANSWER)
+    epoch = int(content)
     if now == "kraft":
-        _catch_up(client, log())
+        _catch_up(client, newest := log())
+        # KRaft signs each state with its Raft epoch. A broker that is controller with a lower one
+        # takes that for a successor's work, and elects no leader.
+        epoch = max(epoch, newest["end"][0])
     transaction = client.transaction()
     if now != "zookeeper":
-        transaction.check(EPOCH, epoch)  # no controller has claimed it anew
+        transaction.set_data(EPOCH, str(epoch).encode(), stat.version)  # unless claimed anew
         transaction.delete(CLAIM)
     if client.exists_async(MIGRATION).get(timeout=tree.ANSWER):
         transaction.delete(MIGRATION)

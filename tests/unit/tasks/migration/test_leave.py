@@ -60,6 +60,12 @@ def test_zookeeper_takes_over_with_versions_that_the_brokers_accept(world):
     assert world.ran == [leave.STOP, for_good] * 2
 
 
+def test_the_next_controller_has_a_higher_epoch_than_kraft_signed_the_states_with(world):
+    world.logs["kafka3"] = log([1, 2], end=(9, 5))
+    leave.hand_back(at(RETURNED))
+    assert world.tree[leave.EPOCH] == 9
+
+
 def test_a_brokers_own_claim_stays(world):
     world.tree.put("/controller", {"brokerid": 2, "kraftControllerEpoch": -1})
     leave.hand_back(at(RETURNED))
