@@ -110,7 +110,7 @@ def steps(monkeypatch):
 
     def steps(now, flag="", fails=None):
         done = MagicMock()
-        for name in ("leave", "compare", "backup", "stage", "note"):
+        for name in ("before", "leave", "compare", "backup", "stage", "note"):
             monkeypatch.setattr(migrate, name, getattr(done, name))
         done.stage.bring.side_effect = lambda of, *_: int(of.migrating == fails)
         ahead = phases.ahead(now, options(flag).goal)
@@ -130,9 +130,9 @@ def steps(monkeypatch):
 
 
 def test_the_copy_is_compared_before_the_brokers_leave_zookeeper_and_after(steps):
-    assert steps(START) == "0 make 1 remember 2 copied same 3 same forget"
+    assert steps(START) == "0 make 1 registered remember 2 registered copied same 3 same forget"
     assert steps(MOVED) == "3 same forget"
-    assert steps(START, fails=COPY) == "0 make 1 remember 2"
+    assert steps(START, fails=COPY) == "0 make 1 registered remember 2"
 
 
 def test_zookeeper_stops_only_after_the_controllers_have_left_it(steps):
@@ -143,6 +143,21 @@ def test_zookeeper_stops_only_after_the_controllers_have_left_it(steps):
 def test_the_controllers_stop_only_after_the_brokers_have_left_kraft_mode(steps):
     assert steps(MOVED, "back") == "2 hand_back 1 retire:kafka-controller hand_back forget 0"
     assert steps(MOVED, "back", fails=RETURNING) == "2"
+
+
+def test_a_controller_that_never_registers_is_restarted(monkeypatch):
+    ids, there, restarted = at(WAITING).beside.controller_ids, MagicMock(), []
+    there.__enter__().registered.side_effect = lambda _: {
+        number for name, number in ids.items() if name != "kafka2" or restarted
+    }
+    monkeypatch.setattr(before, "Controllers", lambda _: there)
+    monkeypatch.setattr(before, "turns", lambda *_: range(2))
+    monkeypatch.setattr(before.connect, "run", lambda _, name, *__: restarted.append(name))
+    with pytest.raises(RemoteError, match="of kafka2 have not registered"):
+        before.registered(at(WAITING), 1)
+    monkeypatch.setattr(before, "REGISTERS", -1)
+    before.registered(at(WAITING), 1)
+    assert restarted == ["kafka2"]
 
 
 @pytest.fixture
