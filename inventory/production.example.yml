@@ -9,8 +9,8 @@
 # Lower-case letters, digits and hyphens. A deployed cluster cannot be renamed.
 name: production
 
-# Where Kafka keeps its metadata: zookeeper (Kafka 3, the default) or kraft (Kafka 4). It cannot be changed
-# later. For kraft, name build/dist/kafka-4.4.0.tar as kafka.archive, keep `security`, and take out the
+# Where Kafka keeps its metadata: zookeeper (Kafka 3, the default) or kraft (Kafka 4). Only `migrate` changes
+# it later. For a new kraft cluster, name build/dist/kafka-4.4.0.tar as kafka.archive, keep `security`, and take out the
 # section `zookeeper` and the four ports.zookeeper*.
 metadata: zookeeper
 

@@ -63,7 +63,7 @@ MIGRATING = {
         ("last-stand", "rejoin"),
         Unsupported(
             "during a migration a majority of both quorums is needed, and neither is narrowed",
-            "switch a dead machine on again; then standfastctl status",
+            "bring a dead voter back with its disk; then standfastctl status",
         ),
     ),
 }

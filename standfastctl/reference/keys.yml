@@ -160,7 +160,7 @@ Producer:
   listen: "Where the relay listens: `127.0.0.1:PORT`, `[::1]:PORT` or `unix:/run/standfast/relay/NAME.sock`."
 
 Firewall:
-  controllers: The networks or addresses of control nodes and jump hosts, which may reach SSH, Kafka, ZooKeeper and the metrics.
+  controllers: The networks or addresses of control nodes and jump hosts, which may reach SSH, Kafka, the voters and the metrics.
   clients: The networks or addresses that may reach Kafka.
   external: The networks or addresses that may reach the brokers' external listener, as the hosts see them.
   monitoring: The networks or addresses that may reach the metrics, and a monitor's page and Prometheus.

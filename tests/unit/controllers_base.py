@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from standfast.kraft.controllers import STALE_EPOCH, Declined
 from standfast.kraft.image import NO_LEADER, TOPIC, Image, Partition
-from standfast.kraft.records import Record, id_bytes
+from standfast.kraft.records import Record
 
 CLUSTER_ID = "c" * 22
 
@@ -43,7 +44,7 @@ class Controller:
         return self.now.topics[name].partitions[0]
 
     def change(self, name: str = "trades", **fields: object) -> None:
-        topic_id = id_bytes(self.now.topics[name].id)
+        topic_id = base64.urlsafe_b64decode(self.now.topics[name].id + "==")
         self.write("PartitionChange", topic_id=topic_id, partition=0, **fields)
 
     def configure(self, changes: Mapping[tuple[int, str], Mapping[str, str | None]]) -> None:

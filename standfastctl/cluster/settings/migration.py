@@ -22,9 +22,8 @@ WAITS = Setting(
     "after a minute.",
     SECTION,
 )
-IDENTITY = (
-    "migration"  # a controller's second one. It has the brokers' subject, which owns the tree
-)
+# A controller's second one, with the brokers' subject, which owns the tree. No consumer has a "_".
+IDENTITY = "kafka_migration"
 KRAFT_ALONE = ("process.roles", "node.id", "authorizer.class.name")
 PROTOCOLS = "listener.security.protocol.map"
 

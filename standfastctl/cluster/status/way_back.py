@@ -50,7 +50,8 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     holders = losses.holders(cluster, seen)
     minority = holders and 2 * len(holders) <= len(cluster.voters)
     writes = any(losses.has_log(seen, name) for name in cluster.hosts)
-    if minority and writes and not (explain.led or narrowed(seen.machines.values())):
+    offered = "last-stand" not in modes.of(cluster).refused
+    if offered and minority and writes and not (explain.led or narrowed(seen.machines.values())):
         off = f"switch {listed(explain.new)} off, and " if explain.new else ""
         do += f"; where that cannot be done soon: {off}standfastctl last-stand {holders[0]}"
     return [Cause(f"{what}: off, cut off or hung", do)]
@@ -85,6 +86,8 @@ def _no_data(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     unseen = any(name not in seen.machines for name in members)
     if explain.led or unseen or 2 * len(holders) > len(members):
         return []
+    if no := modes.of(cluster).refused.get("last-stand"):
+        return [Cause(f"too few voters have {cluster.quorum.title}'s data; {no.why}", no.instead)]
     if holders:
         what = f"only {listed(holders)} still {'has' if len(holders) == 1 else 'have'}"
         return [

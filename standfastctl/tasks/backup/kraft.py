@@ -26,6 +26,7 @@ from standfastctl.cluster.recovery import snapshot as pure
 from standfastctl.cluster.recovery.access import access_records
 from standfastctl.cluster.recovery.snapshot import VERSION, Snapshot
 from standfastctl.cluster.roll.commands import sh, tool
+from standfastctl.cluster.settings.protocol import LEVELS
 from standfastctl.cluster.words import listed
 from standfastctl.errors import RefusedError
 from standfastctl.tasks.backup import voters
@@ -83,7 +84,8 @@ def newest(cluster: Cluster, metadata: Mapping[str, Any]) -> Mapping[str, Any]:
     found = [metadata, *tasks.all_of(connect.each(cluster.hosts, copy)).values()]
     # A copy that ends before the first topic is of a broker that had only begun to fetch.
     usable = [of for of in found if of.get("topics") and VERSION in of["features"]]
-    return max(usable, key=lambda of: (of["epoch"], of["offset"]), default=NOTHING)
+    new = NOTHING if cluster.kafka4 else {**NOTHING, "features": {VERSION: LEVELS["3.9"]}}
+    return max(usable, key=lambda of: (of["epoch"], of["offset"]), default=new)
 
 
 def format_empty_brokers(cluster: Cluster, number: str) -> None:

@@ -63,7 +63,7 @@ def servers(cluster: Cluster, held: Lock | None = None, again: str = "") -> list
     that the servers do not trust yet (no `held`): then each server is awaited on its own machine.
     """
     needs, _ = tasks.split(machines.look(cluster, cluster.present))
-    services = (cluster.quorum.service, "kafka")
+    services = ([*cluster.quorums][-1], "kafka")  # the controllers, if there are two quorums
     found = [Server(n, s) for s in services for n in needs if s in stale(cluster, n, needs[n])]
     if not found:
         return []
