@@ -11,7 +11,7 @@ from standfastctl.cluster.migration import phases
 from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen, VoterSeen
 from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.due import Due, following
-from standfastctl.cluster.status import causes, notes
+from standfastctl.cluster.status import causes, notes, way_back
 from tests.unit import migration_base as base
 from tests.unit.migration_base import COPY, FINAL, MOVED, RETURNING, START, at, machine
 
@@ -88,3 +88,14 @@ def test_the_status_notes_the_machines_stage_whatever_this_control_node_knows():
 def test_no_roll_waits_for_a_preferred_leader_that_may_be_unable_to_lead(move):
     topics = TopicsSeen({"t": TopicSeen("t", (Partition(2, (1, 2, 3), (1, 2, 3)),))})
     assert bool(gates.led(at(move), topics)) == (move not in (COPY, RETURNING))
+
+
+@pytest.mark.parametrize("move", [START, MOVED], ids=phases.named)
+def test_the_status_advises_a_last_stand_only_where_there_is_one(move, monkeypatch):
+    monkeypatch.setattr(way_back.losses, "holders", lambda *_: ["kafka1"])
+    monkeypatch.setattr(way_back.losses, "has_log", lambda *_: True)
+    there = base.seen(**dict.fromkeys(at(move).voters, machine(move)))
+    explain = SimpleNamespace(led=False, new=[])
+    found = way_back._no_data(at(move), there, explain)
+    found += way_back._silent(at(move), there, explain, ["kafka2"])
+    assert ["standfastctl last-stand" in cause.do for cause in found] == [move == START] * 2
