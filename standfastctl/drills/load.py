@@ -43,9 +43,10 @@ class Load:
         rate: float = 300.0,
         seed: int = 1,
         name: str = "drill",
+        package: Path = HOME / "consumers",
     ) -> None:
         """Nothing is sent yet. `folder` is made, and keeps the ledger and the feed's log; `rate` is
-        in records a second.
+        in records a second; `package` holds the `standfast` whose feed runs.
         """
         if not cluster.is_lab:
             connect.die(f"{cluster.name}: is no lab, and made-up trades go to no other", code=2)
@@ -60,6 +61,7 @@ class Load:
             *("--name", name, "--ledger", str(self.ledger), "--drain", str(DRAIN)),
             *("--settings", str(folder / "producer.properties"), "--no-progress", "--summary"),
         ]
+        self._package = package
         self.history = History()
         self.summary: dict[str, Any] = {}
         self._head: Ledger | None = None
@@ -84,7 +86,7 @@ class Load:
                 [*self._command, *(["--resume"] if resume else [])],
                 stdout=subprocess.PIPE,
                 stderr=log,
-                env=os.environ | {"PYTHONPATH": str(HOME / "consumers")},  # our `standfast`
+                env=os.environ | {"PYTHONPATH": str(self._package)},
                 text=True,
                 # Ctrl-C is for the drill to handle: it stops the feed in its own time.
                 start_new_session=True,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from standfastctl.archives import jars, servers
@@ -59,6 +59,10 @@ class Programs:
         """Run Counts.java as an application; the block's end kills it."""
         with self._java("Counts", str(self.folder / name / JAVA), source, target):
             yield
+
+    def living(self, name: str, topic: str, rate: int) -> AbstractContextManager[subprocess.Popen]:
+        """Run Life.java as an application; the block's end kills it."""
+        return self._java("Life", str(self.folder / name / JAVA), topic, str(rate))
 
     def kcat(self, name: str, *words: str, text: str = "") -> subprocess.CompletedProcess[str]:
         """Run kcat in an application's folder, with `text` as its input."""

@@ -29,22 +29,31 @@ pytestmark = [
 ]
 
 
-@pytest.fixture
-def lean(cluster, tmp_path):
+def lean_tree(inventory: Path, tmp_path: Path) -> dict:
     """Hosts and witnesses with one collector: two cores carry no more beside 13 Java servers."""
-    tree = yaml.safe_load(cluster.path.read_text())
+    tree = yaml.safe_load(inventory.read_text())
     for key in ("databases", "monitors", "producers"):
         tree.pop(key, None)
     tree["sinks"] = {"local": tree["sinks"]["local"]}
     tree["consumers"] = {"collector": tree["consumers"]["collector"]}
     (secret := tmp_path / "password").write_text("correct-horse")
     tree["applications"] = {"old": {"reads": ["trades"], "password_file": str(secret)}}
+    return tree
+
+
+def without_backups(cluster, tmp_path: Path) -> None:
+    for backup in connect.ROOT.glob(f"backup-{cluster.name}-*.tar.gz"):
+        shutil.move(backup, tmp_path)
+
+
+@pytest.fixture
+def lean(cluster, tmp_path):
+    tree = lean_tree(cluster.path, tmp_path)
     (inventory := tmp_path / "lean.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
     anew(cluster, inventory, bare=[])
     staged(inventory)
     yield load(inventory)
-    for backup in connect.ROOT.glob(f"backup-{cluster.name}-*.tar.gz"):
-        shutil.move(backup, tmp_path)
+    without_backups(cluster, tmp_path)
     anew(cluster, cluster.path)
 
 

@@ -45,10 +45,12 @@ pytestmark = pytest.mark.usefixtures("deployed")
 
 
 @contextmanager
-def flowing(cluster: Cluster, name: str, rate: float, thin: bool = False) -> Iterator[Stream]:
+def flowing(
+    cluster: Cluster, name: str, rate: float, thin: bool = False, **more
+) -> Iterator[Stream]:
     """A stream while the block runs; at its end every record is looked for."""
     folder = connect.ROOT / "build" / "drills" / time.strftime(f"{name}-%Y%m%d-%H%M%S")
-    with Stream(cluster, folder, name=name, rate=rate) as stream:
+    with Stream(cluster, folder, name=name, rate=rate, **more) as stream:
         if thin:
             stream.thin()
         stream.start()

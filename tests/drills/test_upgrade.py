@@ -7,14 +7,8 @@ is the last file of all, after the roll's.
 
 from __future__ import annotations
 
-import io
-import os
 import re
 import shutil
-import subprocess
-import sys
-import tarfile
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -29,8 +23,8 @@ from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.outside import outside
-from standfastctl.paths import HOME, PROJECT
 from tests.drills.conftest import anew
+from tests.drills.releases import checkout, deploy_with
 from tests.drills.test_roll import LITTLE, MUCH, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, everywhere, inventory_with, made_live, processes
 
@@ -47,38 +41,6 @@ def bare(cluster: Cluster) -> None:
         anew(cluster, cluster.path)
 
 
-def checkout(commit: str, tmp_path: Path) -> Path:
-    """A release's checkout, which shares the lab's keys, password and authority with this one."""
-    root = PROJECT / "build" / f"standfast-{commit}"
-    if not root.exists():
-        taken = subprocess.run(
-            ["git", "archive", commit], cwd=HOME, capture_output=True, check=False
-        )
-        if taken.returncode:
-            pytest.fail(f"git has no {commit}: git fetch --unshallow ({taken.stderr.decode()})")
-        with tarfile.open(fileobj=io.BytesIO(taken.stdout)) as tar:
-            tar.extractall(tmp_path / "whole")
-        (tmp_path / "whole/build").mkdir()
-        (tmp_path / "whole/build/lab").symlink_to(PROJECT / "build/lab")
-        shutil.move(tmp_path / "whole", root)
-    return root
-
-
-def in_release(root: Path, *command: str) -> None:
-    """Run a command with the release's own code and its own lab inventory."""
-    own = {"INVENTORY": "inventory/lab.yml", "PYTHONPATH": f"{root}:{root / 'consumers'}"}
-    done = subprocess.run(
-        command,
-        cwd=root,
-        env=os.environ | own,
-        capture_output=True,
-        text=True,
-        timeout=1200,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 @pytest.fixture(params=RELEASES)
 def released(request, cluster, lab, tmp_path, monkeypatch):
     """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory.
@@ -87,15 +49,11 @@ def released(request, cluster, lab, tmp_path, monkeypatch):
     """
     root = checkout(request.param, tmp_path)
     inventory = Path(shutil.copy(root / "inventory/lab.yml", tmp_path))
-    with outside():  # it downloads its jars and wheels
-        in_release(root, sys.executable, "-m", "dist")
     plain = not load(inventory).security
     if plain:
         monkeypatch.setenv(clients.IDENTITY, "")
     anew(cluster, inventory)
-    in_release(
-        root, str(Path(sys.executable).parent / "pyinfra"), "inventory/hosts.py", "deploy.py", "-y"
-    )
+    deploy_with(root, root / "inventory/lab.yml")
     yield root, inventory
     if plain:
         anew(cluster, cluster.path)
@@ -207,10 +165,7 @@ def test_a_cluster_of_a_release_is_updated_under_its_own_feed(released, figure):
             if f"{s}.service" in of
         }
 
-    with ExitStack() as stack:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("PYTHONPATH", str(root / "consumers"))
-            stream = stack.enter_context(flowing(cluster, "update", MUCH))
+    with flowing(cluster, "update", MUCH, package=root / "consumers") as stream:
         before = servers()
         staged(inventory)
         assert servers() == before, "the deploy restarted a server"
