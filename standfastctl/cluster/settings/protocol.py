@@ -7,11 +7,8 @@ from __future__ import annotations
 from standfastctl.cluster.settings.catalogue import names
 
 PROTOCOL = "inter.broker.protocol.version"
-LEVELS = {
-    "3.9": 21,
-    "4.3": 30,
-    "4.4": 33,
-}  # each release's newest level of the feature metadata.version
+# Each release's newest level of the feature metadata.version.
+LEVELS = {"3.9": 21, "4.3": 30, "4.4": 33}
 FIRST = "4.3"  # that of a new cluster (standfast.on_disk.format)
 
 
