@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ from tests.drills.test_roll import LITTLE, MUCH, flowing, staged, went_well
 from tests.lab.conftest import inventory_with
 
 LONGEST, PAUSE = 1800.0, 3.0  # seconds for one command on a busy machine; the target
+WAIT = 60  # seconds for a process to be healthy, where a dead host keeps it from that
 pytestmark = [
     pytest.mark.metadata("zookeeper"),
     pytest.mark.drill,
@@ -47,8 +49,10 @@ def without_backups(cluster, tmp_path: Path) -> None:
 
 
 @pytest.fixture
-def lean(cluster, tmp_path):
+def lean(request, cluster, tmp_path):
     tree = lean_tree(cluster.path, tmp_path)
+    if not getattr(request, "param", True):
+        del tree["witnesses"]
     (inventory := tmp_path / "lean.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
     anew(cluster, inventory, bare=[])
     staged(inventory)
@@ -113,30 +117,40 @@ def test_there_back_there_again_and_on_to_kafka_4(lean, both, figure):
         assert "zookeeper" not in connect.run(lean, name, "ps -eo user:20; ls /etc/standfast")
 
 
+@pytest.mark.parametrize("lean", [True, False], ids=["witnesses", "none"], indirect=True)
 def test_in_each_stage_the_command_is_killed_and_a_host_dies(lean, both, tmp_path):
+    """The host dies while the command restarts a process, where the stage restarts any."""
     hosts = list(lean.hosts)
-    there = [(f"stage {number}: ", ["migrate"]) for number in (1, 2, 3)]
-    back = [(f"stage {number}: ", ["migrate", "--back"]) for number in (2, 1)]
-    final = [("stage 4: ", ["migrate", "--finalize"])]
 
-    def interrupted(stream: Stream, stages: list[tuple[str, list[str]]]) -> None:
-        for stage, words in stages:
-            with Running(both, *words) as running:
-                running.says(f"^{stage}", LONGEST)
-                running.says("healthy after", LONGEST)
-            print(running.text)
+    def interrupted(stream: Stream, stages: list[int], *words: str) -> None:
+        it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
+        for stage in stages:
+            with Running(both, "migrate", *words) as killed:
+                killed.says(f"^stage {stage}: ", LONGEST)
+                if restarts := stage not in (0, 5):
+                    killed.says("healthy after", LONGEST)
+                else:
+                    time.sleep(4)  # into its deploy
+            print(killed.text, flush=True)
             (lean.security.authority / MIGRATION).unlink()  # as on another control node
             hosts.append(dead := hosts.pop(0))
-            it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
-            it.kill(dead)
+            with Running(both, "migrate", *words, f"--wait={WAIT}") as running:
+                running.says(f"^stage {stage}: ", LONGEST)
+                if restarts:
+                    running.says(r"\d of \d+$", LONGEST)
+                it.kill(dead)
+                stopped = running.end(LONGEST)
+            print(f"{dead} died:\n{stopped.text}", flush=True)
+            assert (stopped.code, "Traceback" in stopped.text) == (1, False)
             it.flows()
             it.boot([dead])
             it.in_sync()
-        run(both, *words)
+        run(both, "migrate", *words)
 
+    assert "next: standfastctl migrate" in run(both, "migrate", "--dry")
     with flowing(lean, "interrupted", LITTLE) as stream:
-        interrupted(stream, there)
-        interrupted(stream, back)
+        interrupted(stream, [0, 1, 2, 3])
+        interrupted(stream, [2, 1], "--back")
         run(both, "migrate")
-        interrupted(stream, final)
+        interrupted(stream, [4, 5], "--finalize")
     assert "at kraft" in run(both, "status")
