@@ -23,12 +23,11 @@ from standfastctl.drills.power import boot
 from standfastctl.drills.seen import Seen
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import wait_until
-from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
 from tests.drills.conftest import anew
 from tests.drills.programs import Programs, kafka_4
 from tests.drills.releases import checkout, deploy_with
-from tests.drills.test_migration import lean_tree, on_kafka4, run, without_backups
+from tests.drills.test_migration import destroy, lean_tree, on_kafka4, run, without_backups
 from tests.drills.test_roll import MUCH, flowing, staged
 from tests.lab.conftest import inventory_with
 
@@ -63,13 +62,7 @@ class Life:
 
     def destroyed(self, count):
         names = sorted(self.chance.sample(list(self.cluster.hosts), count))
-        lab = Lab.load(self.cluster.path)
-        with outside():
-            lab.kill(*names)
-        self.stream.flows()
-        operator = Operator(self.cluster, lab, names, print)
-        operator.restore()
-        assert operator.steps[-1] == f"standfastctl replace {','.join(names)}"
+        destroy(self.cluster, self.stream, names)
 
     def migrated(self):
         self.changed(metadata="kraft")

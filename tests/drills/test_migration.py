@@ -15,7 +15,9 @@ from standfastctl.connect.inventory import MIGRATION
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
 from standfastctl.drills.ground import Ground
+from standfastctl.drills.outside import outside
 from standfastctl.drills.stream import Stream
+from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
 from tests.drills.conftest import anew
@@ -83,6 +85,17 @@ def run(inventory: Path, *words: str) -> str:
     return done.text
 
 
+def destroy(cluster, stream: Stream, names: list[str]) -> None:
+    """Writes go on without these hosts, and the advice of `status` replaces them."""
+    lab = Lab.load(cluster.path)
+    with outside():
+        lab.kill(*names)
+    stream.flows()
+    operator = Operator(cluster, lab, names, print)
+    operator.restore()
+    assert operator.steps[-1] == f"standfastctl replace {','.join(names)}"
+
+
 def test_there_back_there_again_and_on_to_kafka_4(lean, both, figure):
     def measured(stream: Stream, what: str, inventory: Path, *words: str) -> str:
         with stream.fault(what):
@@ -99,6 +112,9 @@ def test_there_back_there_again_and_on_to_kafka_4(lean, both, figure):
         assert (refused.code, "stage 3 of 5" in refused.text) == (1, True), refused.text
         assert "stage 3 of 5" in run(both, "status")
         run(both, "verify")
+        destroy(load(both), stream, list(lean.hosts)[:2])  # a cluster may rest here for days
+        run(both, "renew")
+        stream.healthy()
         measured(stream, "migrate --back", both, "migrate", "--back")
         assert deploy(lean.path).changes == 0
         measured(stream, "migrate again", both, "migrate")
