@@ -85,7 +85,7 @@ standfastctl/tasks/backup/restore_checks.py:
       becomes: '{})'
 
 standfastctl/tasks/backup/restore.py:
-  tests: [tasks/backup/test_restore]
+  tests: [tasks/backup/test_restore, tasks/backup/test_kraft]
   without:
     - why: What may be lost is named, with --yes too.
       text: "if made.doubtful:"

@@ -54,7 +54,7 @@ consumers/standfast/guardian/decide.py:
       becomes: if ALONE[k] != v}
 
 consumers/standfast/quorum/interface.py:
-  tests: [standfast/guardian/test_guardian]
+  tests: [standfast/guardian/test_table]
   without:
     - why: A record that is written alone is on the disk before it is acknowledged.
       text: '"flush.messages": "1"}'
