@@ -42,6 +42,7 @@ def deploy_with(root: Path, inventory: Path) -> None:
 
 def _in_release(root: Path, inventory: Path, *command: str) -> None:
     own = {"INVENTORY": str(inventory), "PYTHONPATH": f"{root}:{root / 'consumers'}"}
+    own["PIP_NO_DEPS"] = "1"  # 11328ce's lock is whole, and Debian's pip looks past it for an extra
     done = subprocess.run(
         command,
         cwd=root,

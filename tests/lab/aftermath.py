@@ -72,7 +72,8 @@ def heal(cluster: Cluster) -> None:
         it = Ground(cluster, Lab.load(cluster.path), idle, Path(folder) / "faults", print)
         problems = it.heal()
         try:
-            it.in_sync(300)
+            if any(map(it.services, cluster.hosts)):  # bare hosts have no broker to wait for
+                it.in_sync(300)
         except Exception as error:  # noqa: BLE001 - the next test is to say what is still wrong
             problems.append(str(error))
     for problem in problems:
