@@ -23,7 +23,7 @@ standfastctl/cluster/migration/facts.py:
       text: producer_id < log["producer_id"]
       becomes: "False"
     - why: The record of a last stand is not left behind with the controllers.
-      text: note.startswith(LOWERED)
+      text: note.startswith("standfast.last-stand.")
       becomes: "False"
 
 standfastctl/cluster/plan/disks.py:

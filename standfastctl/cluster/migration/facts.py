@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 from urllib.parse import unquote
 
-from standfast.kraft.notes import LOWERED
 from standfastctl.cluster.recovery.access import IS_LITERAL, IS_PREFIXED, LITERAL, PREFIXED
 
 Facts = dict[str, str | int]
@@ -131,6 +130,6 @@ def not_written(log: Mapping[str, Any], states: Mapping[str, Any], producer_id: 
         for name, (leader, isr, _) in sorted(log["partitions"].items())
         if states.get(name) != (leader, isr)
     ]
-    if any(note.startswith(LOWERED) for note in log["notes"]):
+    if any(note.startswith("standfast.last-stand.") for note in log["notes"]):
         found.append("the record of the last stand that goes on")
     return found + [PRODUCERS] * (producer_id < log["producer_id"])
