@@ -9,6 +9,7 @@ import pytest
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.fab import fab, roll
+from standfastctl.drills.power import boot
 from standfastctl.lab.machine import Lab
 from tests.drills.test_roll import LITTLE, RESTARTS, flowing, staged, went_well
 from tests.lab.conftest import inventory_with, made_live, of_voters
@@ -40,7 +41,7 @@ def test_a_change_goes_on_without_a_dead_machine_and_reaches_it_when_it_is_back(
             assert [n for n in others if f"{voter} on {n}: healthy" not in done.text] == []
             assert "kafka on " not in done.text.partition(" to do, ")[2].partition("done: ")[0]
         finally:
-            lab.boot(away)
+            boot(lab, [away], print)
         stream.whole()
         assert f"{voter} on {away}" in fab(changed, "status").text
         staged(changed)
