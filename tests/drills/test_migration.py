@@ -170,3 +170,23 @@ def test_in_each_stage_the_command_is_killed_and_a_host_dies(lean, both, tmp_pat
         run(both, "migrate")
         interrupted(stream, [4, 5], "--finalize")
     assert "at kraft" in run(both, "status")
+
+
+@pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
+def test_all_hosts_lose_power_while_their_servers_are_in_different_stages(lean, both, tmp_path):
+    """Without witnesses, so that both quorums lose power too."""
+    with flowing(lean, "cut", LITTLE) as stream:
+        it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
+        for stage, words in ((2, []), (3, []), (4, ["--finalize"])):
+            if words:
+                run(both, "migrate")
+            with Running(both, "migrate", *words) as running:
+                running.says(f"^stage {stage}: ", LONGEST)
+                running.says("healthy after", LONGEST)
+                it.cut(*lean.hosts)
+            print(running.text, flush=True)
+            it.boot(lean.hosts)
+            it.flows()
+            it.in_sync()
+        run(both, "migrate", "--finalize")
+    assert "at kraft" in run(both, "status")
