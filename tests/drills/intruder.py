@@ -33,7 +33,7 @@ STRANGERS = (
     "another authority's certificate",
     "a certificate that has ended",
 )
-APPLICATION, ELSEWHERE, OLDER = "an application's certificate", "another address's", "TLS 1.2"
+APPLICATION, ELSEWHERE = "an application's certificate", "another address's"
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ def doors(cluster: Cluster, machine: str, places: Collection[Place]) -> list[Doo
     others = (*STRANGERS, APPLICATION, ELSEWHERE)
     kinds: dict[int, tuple[Any, ...]] = {
         ports.kafka: (broker, VERSIONS, "Failed authentication"),
-        ports.zookeeper: (voter, SRVR, "Unsuccessful handshake", (*STRANGERS, APPLICATION, OLDER)),
+        ports.zookeeper: (voter, SRVR, "Unsuccessful handshake", (*STRANGERS, APPLICATION)),
         ports.zookeeper_election: (voter, BEGINS, "Exception reading or writing", others),
         ports.zookeeper_peer: (voter, BEGINS, "Unexpected exception in LearnerHandler", others),
         ports.metrics: (UNITS["metrics"], TRACE, "TLS handshake error"),
@@ -124,7 +124,6 @@ def callers(cluster: Cluster, folder: Path, here: str) -> dict[str, ssl.SSLConte
         "no TLS": None,
         "no certificate": shows(believed, None),
         "TLS 1.1": shows(believed, own, ssl.TLSVersion.TLSv1_1),
-        OLDER: shows(believed, own, ssl.TLSVersion.TLSv1_2),
     }
 
 

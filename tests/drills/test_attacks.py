@@ -46,6 +46,7 @@ from standfastctl.verify.strangers import BEGINS
 from tests.drills import wire
 from tests.drills.intruder import (
     MEMBER,
+    TRACE,
     callers,
     doors,
     listening,
@@ -250,7 +251,7 @@ def test_no_bytes_bring_a_server_down(
                         sock.sendall(noise)
             for name in cluster.nodes:
                 for door in doors(cluster, name, places[name]):
-                    if door.question != BEGINS:
+                    if door.question not in (BEGINS, TRACE):  # HTTP has no length up front
                         assert sent_away(door.address, HUGE, tls[MEMBER]), door.address
             # The half-open ones stay so for as long as this takes.
             enough = 11 * LITTLE

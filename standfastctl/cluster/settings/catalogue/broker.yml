@@ -378,7 +378,7 @@ sections:
         value: TLSv1.3
         since: BROKERS_ACCEPT
         owned: security
-        reason: By default the client offers TLS 1.2 alone, and the voters take 1.3 alone.
+        reason: By default the client offers TLS 1.2 alone, and voters of ZooKeeper 3.9.5 take 1.3 alone.
       - name: zookeeper.ssl.keystore.type
         only: zookeeper
         value: PEM
