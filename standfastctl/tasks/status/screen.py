@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from itertools import groupby
+from textwrap import shorten
 
 from rich.console import Group, RenderableType
 from rich.table import Table
@@ -272,7 +273,9 @@ def _last_roll(status: Status) -> Text:
     word = "" if roll.over else "not over; last: "
     by = f" ({roll.by.partition(',')[0]})" if roll.by else ""
     style = "" if roll.event == "end" else DOUBT
-    return Text(f"{when}, {ago} ago: {word}{roll.sentence}{by}", style)
+    # A step lists every changed line, which can fill the screen. --json has them all.
+    said = shorten(roll.sentence, 160, placeholder=" …)") if roll.event == "step" else roll.sentence
+    return Text(f"{when}, {ago} ago: {word}{said}{by}", style)
 
 
 def _disk_words(status: Status) -> Text:

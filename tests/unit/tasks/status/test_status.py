@@ -169,6 +169,14 @@ def test_the_last_roll_says_when_how_and_by_whom(event: str, over: bool, words: 
     assert f"{words} (ops@desk)" in text
 
 
+@pytest.mark.parametrize(("event", "whole"), [("step", False), ("stopped", True)])
+def test_a_steps_changes_are_cut_short_and_the_reason_for_a_stop_is_not(event, whole):
+    shown, sentence = status("healthy"), f"kafka on kafka3: ({'set a=b; ' * 100}finis)"
+    roll = LastRoll("x", shown.at, "ops@desk", event, sentence, False)
+    text = drawn(replace(shown, overview=replace(shown.overview, last_roll=roll)))
+    assert ("kafka3: (set a=b" in text, "finis" in text) == (True, whole)
+
+
 def test_where_nothing_can_be_rendered_the_rest_is_said_all_the_same(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
