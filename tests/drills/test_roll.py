@@ -250,7 +250,9 @@ def test_what_kafka_takes_while_it_runs_is_applied_without_a_restart(
 def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
 ) -> None:
-    bad = inventory_with(cluster, tmp_path, kafka__settings=NEVER_REJOINS)
+    risks = [*cluster.risks, *(f"kafka.settings.{name}" for name in NEVER_REJOINS)]
+    accepted = [{"setting": setting, "reason": "a drill needs it"} for setting in risks]
+    bad = inventory_with(cluster, tmp_path, kafka__settings=NEVER_REJOINS, accept_risk=accepted)
     with flowing(cluster, "roll-rejoin", LITTLE):
         staged(bad)
         was = links(cluster)
