@@ -38,8 +38,8 @@ def secure(plain: Path, tmp_path: Path) -> Path:
     wanted = {"security": {"authority": str(folder / "authority")}, "applications": old}
     staged(plain)
     same_port = fab(inventory_with(before, folder, **wanted), "secure")
-    assert (same_port.code, "ports: {kafka: 9093}" in same_port.text) == (2, True), same_port.text
-    return inventory_with(before, folder, **wanted, ports__kafka=9093)
+    assert (same_port.code, "ports: {kafka: 9096}" in same_port.text) == (2, True), same_port.text
+    return inventory_with(before, folder, **wanted, ports__kafka=9096)
 
 
 def test_a_move_that_was_killed_goes_back_and_loses_no_record(
