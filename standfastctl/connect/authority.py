@@ -149,8 +149,8 @@ def load(cluster: Cluster) -> Authority:
 def missing(folder: Path) -> str:
     """The sentence on a folder that holds no authority."""
     return (
-        f"the first deploy creates the authority in {folder}. If this cluster runs already, "
-        "restore that folder, or else: standfastctl authority --lost"
+        f"the first deploy, or `secure`, creates the authority in {folder}. If this cluster has "
+        "TLS already, restore that folder, or else: standfastctl authority --lost"
     )
 
 
