@@ -72,7 +72,10 @@ def _answered(read: Callable[[], str], prompt: object = "") -> str:
     """Replace input(), which pyinfra prompts with and which would block the lock's heartbeat."""
     print(prompt, end="", flush=True)
     select.select([sys.stdin], [], [])  # gevent's select lets the heartbeat run
-    answer = read()
+    try:
+        answer = read()
+    except EOFError:  # Ctrl-D, or no terminal
+        raise DeployError("no answer, so nothing was changed: standfastctl deploy --yes") from None
     lock.confirm("deploy")
     return answer
 

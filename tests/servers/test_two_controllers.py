@@ -108,3 +108,13 @@ def test_a_deploy_goes_on_only_if_its_lock_outlasts_the_question(kept, checkouts
         assert [deploy.stdout.readline() for _ in range(9)] == ["lives\n"] * 9
         said, _ = deploy.communicate("\n", timeout=100)
     assert (deploy.returncode, "the lock was lost" in said) == ((0, False) if kept else (1, True))
+
+
+def test_a_deploy_whose_question_gets_no_answer_names_the_way_without_it(checkouts):
+    one, _ = checkouts
+    (one / "asks.py").write_text(ASKS.format("send(*words)"))
+    pyinfra = str(Path(sys.executable).with_name("pyinfra"))
+    with begun(one, pyinfra, "inventory/hosts.py", "asks.py") as deploy:
+        said, _ = deploy.communicate("", timeout=100)
+    assert (deploy.returncode, "internal exception" in said) == (1, False)
+    assert "standfastctl deploy --yes" in said
