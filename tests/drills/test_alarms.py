@@ -26,9 +26,11 @@ from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
 from standfastctl.cluster.files.layout import (
     ALERTS,
+    BIN,
     DATA,
     IDENTITIES,
     METRICS,
+    OURS,
     SETS,
     SPOOLS,
     STANDFAST,
@@ -55,6 +57,11 @@ TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a lin
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 LETTERS = "trades.dead-letter"
 FLIPS = f"python3 -c {shlex.quote(FLIP)}"
+# The probe as deployed, but for one thread, which fails at its first turn.
+FAILS = (
+    "from standfast.probe.machine_figures import Machine; Machine.turn = None; "
+    "from standfast.__main__ import main; main()"
+)
 # Hands the relay argv[1] records of argv[2] bytes.
 POST = """
 import json, sys, urllib.request as http
@@ -238,7 +245,9 @@ def _machines(drill: Drill) -> None:
     make = "openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=short -days 2"
     drill.do("kafka1", f"mkdir -p {short}; {make} -out {short}/identity.pem", f"rm -r {short}")
     drill.do("kafka1", f"ln -sfn 0 {staged}; touch -h -d '2 days ago' {staged}")
-    drill.do("kafka3", probe_with("InaccessiblePaths=/usr/bin/openssl"), probe_with())
+    start = f"ExecStart={BIN}/python3 -c '{FAILS}' probe {SETS}/probe/current/probe.toml"
+    failing = probe_with(f"Environment=PYTHONPATH={OURS}/lib", "ExecStart=", start)
+    drill.do("kafka3", failing, probe_with())
     drill.do("kafka2", "logger -p crit -t standfast alarm other: by hand")
     stranger = connect.consumer(drill.cluster, "collector")
     stranger.subscribe([LETTERS])
