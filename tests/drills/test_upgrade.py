@@ -42,6 +42,13 @@ def bare(cluster: Cluster) -> None:
         anew(cluster, cluster.path)
 
 
+@pytest.fixture
+def used_up(cluster, deployed):
+    """The deployed lab. Afterwards it is bare: a raised metadata version refuses its inventory."""
+    yield
+    anew(cluster, cluster.path)
+
+
 @pytest.fixture(params=RELEASES)
 def released(request, cluster, lab, tmp_path, monkeypatch):
     """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory.
@@ -82,7 +89,8 @@ def test_an_upgrade_there_and_back_loses_no_record(
     folders = [tmp_path / name for name in ("older", "newer")]
     for folder in folders:
         folder.mkdir()
-    built = java_archives(OLDER)
+    with outside():  # it downloads the older jars
+        built = java_archives(OLDER)
     named = {f"{server}__archive": str(built[server]) for server in SERVERS}
     older = inventory_with(cluster, folders[0], **named)
     newer = inventory_with(cluster, folders[1], kafka__settings={PROTOCOL: "3.8"})
@@ -115,6 +123,7 @@ def test_an_upgrade_there_and_back_loses_no_record(
 
 
 @pytest.mark.metadata("kraft")
+@pytest.mark.usefixtures("used_up")
 def test_kraft_goes_back_and_forth_until_the_metadata_version_is_raised(cluster, tmp_path, figure):
     """A new cluster has the metadata version of the older Kafka, so the deployed lab will do. One
     host goes back; tests/servers/test_kraft_upgrade.py has every other mix of versions.
