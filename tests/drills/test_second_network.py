@@ -174,6 +174,10 @@ def test_a_deploy_drops_a_name_without_a_restart(exposed: Cluster) -> None:
     before = servers(exposed)
     inventory_with(exposed, exposed.path.parent, hosts__kafka1__names=["one.inside.test"])
     staged(exposed.path)
+    if exposed.metadata == "kraft":  # its brokers take a new certificate only at their start
+        assert servers(exposed) == before
+        went_well(fab(exposed.path, "renew", "--identity", "kafka"))
+        before = servers(exposed)
     assert verified(exposed, "-k", "names")["presents the inventory's names"] == {"passed"}
     assert servers(exposed) == before
 
