@@ -20,6 +20,8 @@ ANSWER = 10.0  # seconds for a broker's answer
 RELOAD = 15.0  # seconds for a broker to load the certificate that a deploy has just issued
 OUTSIDE = 3.0  # seconds for an external address, which is usually out of the control node's reach
 ROLL = "standfastctl deploy, then standfastctl roll"
+# A KRaft broker reads its certificate only at its start, and a roll does not restart it for one.
+RENEW = "standfastctl deploy, then standfastctl renew --identity kafka"
 Shown = dict[str, str]
 
 
@@ -32,7 +34,8 @@ def names(cluster: Cluster, host: Host, seconds: float = 0) -> list[Finding]:
         found = loaded(_certificate(cluster, place))
         if not (why := misnamed(identities.broker(cluster, host), found) if found else "is none"):
             return []
-    return [Finding(place, "a certificate with the inventory's names", f"it {why}", ROLL)]
+    look = RENEW if cluster.metadata == "kraft" else ROLL
+    return [Finding(place, "a certificate with the inventory's names", f"it {why}", look)]
 
 
 def advertised(cluster: Cluster, host: Host) -> list[Finding]:

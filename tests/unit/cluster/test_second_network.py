@@ -23,9 +23,10 @@ from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security import identities
 from standfastctl.cluster.security.identities import OWN, Identity
 from standfastctl.connect import authority, handshake
+from standfastctl.verify import listeners
 from tests.unit.cluster.plan.test_consent import LAB, running, sets
 from tests.unit.company_base import MAKE, company
-from tests.unit.inventory_base import PLAIN, loaded, problems
+from tests.unit.inventory_base import KRAFT, PLAIN, loaded, problems
 from tests.unit.verify_base import machine
 
 EXTERNAL = """
@@ -259,3 +260,13 @@ def test_an_authority_with_name_constraints_signs_no_name_outside_them(tmp_path:
     named = "hosts: {kafka2: {names: [a.example.com]}, kafka3: {names: [a.example.org]}}"
     with pytest.raises(OSError, match=r"kafka3's certificate: .* name constraints"):
         handshake.trial(loaded(tmp_path, named), authority.of(cluster).files, folder)
+
+
+@pytest.mark.parametrize(("mode", "then"), [((), "roll"), ((KRAFT,), "renew --identity kafka")])
+def test_verify_names_the_command_that_makes_a_broker_present_its_names(
+    tmp_path, monkeypatch, mode, then
+):
+    cluster = loaded(tmp_path, *mode)
+    monkeypatch.setattr(listeners, "_certificate", lambda *_: "")
+    (found,) = listeners.names(cluster, cluster.hosts["kafka1"])
+    assert found.look == f"standfastctl deploy, then standfastctl {then}"
