@@ -41,7 +41,6 @@ class Layout:
     prefix: the folder around everything, "" where there is none (strip this many: `strip`)
     libs: the folder of the jars below the prefix, "libs" (an official ZooKeeper's is "lib")
     version: Kafka's or ZooKeeper's own, from the name of the main jar
-    compressed: whether the file is gzipped
     sha256: of the file as it is, in hex
     """
 
@@ -50,8 +49,6 @@ class Layout:
     prefix: str
     libs: str
     version: str
-    has_bin: bool
-    compressed: bool
     sha256: str
 
     @property
@@ -115,9 +112,7 @@ def inspect(path: Path, service: str = "kafka") -> Layout:
         if name.startswith(("/", "..")):
             raise BuildError(place, f"holds {name}, which would land outside its folder; not used")
     prefix, libs, version = _main_jar(place, service, names)
-    inside = f"{prefix}/bin/" if prefix else "bin/"
-    has_bin = any(name.startswith(inside) for name in names)
-    return Layout(path, service, prefix, libs, version, has_bin, compressed, sha256(path))
+    return Layout(path, service, prefix, libs, version, sha256(path))
 
 
 def _main_jar(place: str, service: str, names: list[str]) -> tuple[str, str, str]:

@@ -227,17 +227,8 @@ NOT_HERE = {
 
 
 def places(kind: str, names: Names) -> list[Place]:
-    """Return the places where a kind of fault may strike: its row of the matrix."""
+    """Return the places where a kind of fault may strike."""
     return KINDS[kind].where(names) if KINDS[kind].voter in ("", names.voter) else []
-
-
-def matrix(names: Names) -> list[Planned]:
-    """Every combination of a kind and what it may hit that exists."""
-    return [
-        Planned(kind, targets, unit, aim, gap)
-        for kind in KINDS
-        for targets, unit, aim, gap in places(kind, names)
-    ]
 
 
 def strike(it: Ground, planned: Planned) -> None:

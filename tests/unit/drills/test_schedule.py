@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import pytest
 
-from standfastctl.drills.faults import KINDS, counted, matrix, places
-from standfastctl.drills.plan import Names
+from standfastctl.drills.faults import KINDS, counted, places
+from standfastctl.drills.plan import Names, Planned
 from standfastctl.drills.schedule import flat, lasts, schedule
 
 NAMES = Names(
@@ -21,6 +21,15 @@ NAMES = Names(
 )
 KRAFT = replace(NAMES, voter="kafka-controller")
 SEEDS = range(12)
+
+
+def matrix(names: Names) -> list[Planned]:
+    """Every combination of a kind and what it may hit that exists."""
+    return [
+        Planned(kind, targets, unit, aim, gap)
+        for kind in KINDS
+        for targets, unit, aim, gap in places(kind, names)
+    ]
 
 
 def test_the_same_seed_gives_the_same_plan() -> None:
