@@ -145,7 +145,7 @@ five: setup dist ## five brokers of which any two die, on a lab of their own
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
 	@$(VENV)python -m standfastctl.drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
-unit: .venv/.whole ## the unit tests: half a minute, no root
+unit: .venv/.whole ## the unit tests: two minutes, no root
 	@$(BESIDE) $(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
 
 mutations: setup dist ## does a test notice where a safety mechanism is taken away, in a copy? ONLY=gate for some

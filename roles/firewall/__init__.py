@@ -30,7 +30,7 @@ def refuse() -> None:
     address, port = host.get_fact(CameFrom, _sudo=False)
     if not admitted(entrances(cluster(), wall), address, port):
         raise DeployError(
-            f"refused, and no host was changed: {host.name} sees this controller come from"
+            f"refused, and no host was changed: {host.name} sees the control node come from"
             f" {address} to port {port}, and would let it in no more; name the first under"
             " firewall.controllers (a jump host's, where there is one), the second under"
             " firewall.ssh_ports"

@@ -100,8 +100,8 @@ def clock(name: str, seen: Mapping[str, ClockSeen]) -> list[Finding]:
     if abs(own.offset) - own.uncertainty > MOST_OFF:
         where = f"timedatectl on {name}: retention and time stamps go by this clock"
         if others and abs(middle) > MOST_OFF >= abs(own.offset - middle):
-            where = "the machines agree with each other: it is this controller's clock"
-        now = f"{own.offset:+.2f} s against the controller"
+            where = "the machines agree with each other: it is the control node's clock"
+        now = f"{own.offset:+.2f} s against the control node"
         found.append(Finding("clock", expected, now, where))
     elif others and abs(own.offset - middle) - own.uncertainty > MOST_OFF:
         now = f"{own.offset - middle:+.2f} s against the other machines"

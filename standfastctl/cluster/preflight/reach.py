@@ -13,16 +13,16 @@ from standfastctl.cluster.model import Machine
 from standfastctl.cluster.words import listed
 
 OPEN, REFUSED, SILENT = "open", "refused", "silent"  # what a knock at a port may find
-CONTROLLER = "this controller"
+CONTROLLER = "the control node"
 # What ssh says, and what to do.
 SSH = {
     "Authentication failed": "pyinfra and fabric need a key file: IdentityFile in ssh_config",
     "Permission denied": "ssh-copy-id {user}@{address}; or name another key in ssh_config",
     "Host key": "ssh-keyscan {address}: compare the fingerprint there, then add it to known_hosts",
     "refused": "is its sshd on another port? In the inventory ssh.port, in ssh_config Port",
-    "resolve": "HostName in ssh_config must be a name that this controller finds, or an address",
+    "resolve": "HostName in ssh_config must be a name that the control node finds, or an address",
 }
-OTHERWISE = "is it on, and may this controller reach its sshd? `ProxyJump` in ssh_config helps"
+OTHERWISE = "is it on, and may the control node reach its sshd? `ProxyJump` in ssh_config helps"
 
 
 # --- SSH ---

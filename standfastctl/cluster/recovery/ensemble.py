@@ -154,7 +154,7 @@ def last_stand(
             continue  # it will be off
         hearing = [other for other in left if name in seen[other].hears]
         if seen[name].answers or hearing:
-            who = listed(["this controller", *hearing] if seen[name].answers else hearing)
+            who = listed(["the control node", *hearing] if seen[name].answers else hearing)
             why = f"{name} lives: it answers {who}, and cannot be looked at: {seen[name].complaint}"
             return Refused(why, f"ssh {name}; mend it, or switch it off")
     newest = max(seen[name].begins or (seen[name].epoch, seen[name].zxid) for name in used)

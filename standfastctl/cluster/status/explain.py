@@ -194,7 +194,7 @@ def serves(seen: Snapshot) -> bool:
 def unreached(cluster: Cluster) -> str:
     """Return the complaint about a controller that reaches the machines by SSH only."""
     port, quorum = cluster.ports.kafka, cluster.quorum
-    return f"this controller reaches neither Kafka ({port}) nor {quorum.title} ({quorum.port})"
+    return f"the control node reaches neither Kafka ({port}) nor {quorum.title} ({quorum.port})"
 
 
 def open_ports(cluster: Cluster) -> str:

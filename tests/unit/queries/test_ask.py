@@ -162,7 +162,7 @@ def test_a_healthy_cluster_is_healthy_though_only_ssh_reaches_it(
     found = verdict(LAB, seen, {}, {})
     assert seen.by in LAB.voters
     assert found.state == "full"
-    assert "this controller reaches neither Kafka (9092) nor ZooKeeper (2181)" in found.line
+    assert "the control node reaches neither Kafka (9092) nor ZooKeeper (2181)" in found.line
     assert "open ports 9092 and 2181 from here to every host" in found.next
 
 

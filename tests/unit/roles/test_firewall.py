@@ -133,7 +133,7 @@ def test_one_that_would_lock_itself_out_is_refused(
 ) -> None:
     address, port = said.split()[0], said.split()[3]
     with pytest.raises(
-        DeployError, match=f"kafka1 sees this controller come from {address} to port {port}"
+        DeployError, match=f"kafka1 sees the control node come from {address} to port {port}"
     ):
         refuse(monkeypatch, said)
 

@@ -282,7 +282,7 @@ def test_a_port_that_nobody_listens_on_may_refuse_and_a_firewall_may_not(
     tries = [Knock(by, 9092, answer, listened) for by in ("kafka2", CONTROLLER)]
     found = " | ".join(map(str, reached(KAFKA1, tries)))
     assert expected in found and bool(found) == bool(expected)
-    assert not found or "198.18.0.11:9092: expected open to kafka2 and this controller" in found
+    assert not found or "198.18.0.11:9092: expected open to kafka2 and the control node" in found
 
 
 # --- what asks ---

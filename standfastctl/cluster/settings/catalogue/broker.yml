@@ -453,7 +453,7 @@ sections:
           Brokers, controllers and the operator may do everything, even before the ACLs have been read
           from the metadata log. An application may do what follows from its entry in the inventory.
 
-  - title: While fab secure moves the cluster to TLS
+  - title: While `secure` moves the cluster to TLS
     settings:
       - name: super.users
         only: zookeeper

@@ -234,7 +234,7 @@ sections:
         reason: >-
           Certificates are for addresses. What a name server says of these does not count.
 
-  - title: While fab secure moves the cluster to TLS
+  - title: While `secure` moves the cluster to TLS
     settings:
       - name: client.portUnification
         value: "true"

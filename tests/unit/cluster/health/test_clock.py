@@ -24,7 +24,7 @@ def test_clocks_that_agree_have_no_finding() -> None:
 
 def test_a_clock_that_is_off_is_seen() -> None:
     seen = clocks(a=0.7, b=0.0, c=0.0)
-    assert "+0.70 s against the controller" in said(machine_health.clock("a", seen))
+    assert "+0.70 s against the control node" in said(machine_health.clock("a", seen))
     assert machine_health.clock("b", seen) == []
 
 
@@ -35,7 +35,7 @@ def test_two_clocks_that_drift_apart_are_seen_though_each_is_near_the_controller
 
 def test_a_controller_with_a_wrong_clock_is_told_so() -> None:
     seen = clocks(a=-3600.0, b=-3600.1, c=-3599.9)
-    assert "this controller's clock" in said(machine_health.clock("a", seen))
+    assert "the control node's clock" in said(machine_health.clock("a", seen))
 
 
 def test_a_connection_too_slow_to_measure_a_clock_is_no_pass() -> None:

@@ -144,7 +144,7 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "a silent one answers at a port": (
         "kafka2", world(kafka2=there(), kafka3=LIVES),
-        ("kafka3 lives: it answers this controller, and", "no such user", "ssh kafka3"),
+        ("kafka3 lives: it answers the control node, and", "no such user", "ssh kafka3"),
     ),
     "a silent one is heard by the host": (
         "kafka2", world(kafka2=there(hears=frozenset({"kafka3"}))),
@@ -160,7 +160,7 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "a silent one is heard by all": (
         "kafka2", world(kafka2=there(hears=frozenset({"kafka3"})), kafka3=LIVES),
-        ("kafka3 lives: it answers this controller and kafka2, and",),
+        ("kafka3 lives: it answers the control node and kafka2, and",),
     ),
 }  # fmt: skip
 
