@@ -232,6 +232,9 @@ class Demo:
             self.stream.flows()
             self.screen.say(f"{words}: the stream goes on", "green")
             self.stream.caught_up()
+        # Every partition stores once more, or the next fault's pause would count for this one too.
+        self.stream.flows()
+        self.stream.caught_up()
         self.screen.say(f"and what is left reads on ({self.felt()})", "green")
 
     def power_on(self) -> None:
