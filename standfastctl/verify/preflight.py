@@ -172,7 +172,7 @@ class Preflight:
     def controller(self) -> None:
         """Where all runs already: would this controller deploy the same?"""
         there = {n: s.machine for n, s in self.seen.items() if s.machine.set_of("base").installed}
-        label = "the files that the control node has"
+        label = "the files that this controller has"
         try:
             sets = tasks.render(self.cluster, producers=True) if there else {}
         except BuildError as error:
@@ -189,7 +189,7 @@ class Preflight:
         for name, knocks in ground.knocks(cluster, self.nodes).items():
             for label, mine in (
                 ("the others reach it", False),
-                ("the control node reaches it", True),
+                ("this controller reaches it", True),
             ):
                 tries = [k for k in knocks if (k.by == reach.CONTROLLER) == mine]
                 self.cell("network", label, name, reach.reached(cluster.machines[name], tries))
