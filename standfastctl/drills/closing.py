@@ -1,4 +1,4 @@
-"""The demo's last words: one table, and what to try next."""
+"""The demo's end: a verification, the tables, and what to try next."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import math
 import os
 import shlex
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -14,7 +15,9 @@ from rich.table import Table
 from rich.text import Text
 
 from standfastctl.cluster.model import Cluster
+from standfastctl.drills import fab
 from standfastctl.drills.result import Result
+from standfastctl.drills.screen import Screen
 from standfastctl.drills.spool.last_step import Outcome
 from standfastctl.paths import PROJECT
 
@@ -29,6 +32,13 @@ TARGETS = {
     "second machine's silent death": 9.0,
     "all three powered on again, after sshd answers": 30.0,
 }
+
+
+def verify(screen: Screen) -> bool:
+    """Run `standfastctl verify`. Returns whether it passed."""
+    screen.say("standfastctl verify: is the cluster what the inventory says?")
+    screen.console.file.flush()
+    return subprocess.run([*fab.PROGRAM, "verify"], cwd=PROJECT, check=False).returncode == 0
 
 
 def closing_table(result: Result, verified: bool) -> Table:

@@ -10,15 +10,13 @@ from __future__ import annotations
 import argparse
 import os
 import signal
-import subprocess
 import sys
 import time
 from pathlib import Path
 
 from standfastctl import connect, project
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import demo_setup, fab, hosts, monitor, power
-from standfastctl.drills.closing import closing_table, ladder_table, missed, spool_table, try_next
+from standfastctl.drills import closing, demo_setup, fab, hosts, monitor, power
 from standfastctl.drills.demo_setup import FOLDER, Failed
 from standfastctl.drills.judge.ladder import SLOW
 from standfastctl.drills.outside import outside
@@ -105,24 +103,24 @@ class Demo:
         """Run the story and the verification, and print the tables. Returns the exit code."""
         try:
             result = self.story()
-            verified = self.verify()
+            verified = closing.verify(self.screen)
             address = page.write(self.cluster, self.began)
         except KeyboardInterrupt:
             return self.leave_whole("interrupted", 130)
         except (Failed, Overdue, LabError, OSError) as error:
             return self.leave_whole(str(error), 1)
-        self.screen.console.print(closing_table(result, verified))
+        self.screen.console.print(closing.closing_table(result, verified))
         problems = result.problems()
         if self.outcome:
-            self.screen.console.print(spool_table(self.outcome))
+            self.screen.console.print(closing.spool_table(self.outcome))
             problems += self.outcome.problems()
-        self.screen.console.print(ladder_table(result))
+        self.screen.console.print(closing.ladder_table(result))
         for problem in problems:
             self.screen.say(problem, "bold red")
-        if slow := missed(result):
+        if slow := closing.missed(result):
             self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
         # Do not wrap the commands: they must be copyable from a narrow terminal too.
-        self.screen.console.print(try_next(self.cluster, address), soft_wrap=True)
+        self.screen.console.print(closing.try_next(self.cluster, address), soft_wrap=True)
         return 1 if problems or not verified else SLOW if slow else 0
 
     def story(self) -> Result:
@@ -270,12 +268,6 @@ class Demo:
         """Return a phrase: how long acknowledgements paused at the last fault."""
         pause = self.stream.faults[-1].acknowledged
         return f"acknowledgements paused for {pause.worst:.1f} s at most"
-
-    def verify(self) -> bool:
-        """Run `standfastctl verify`. Returns whether it passed."""
-        self.screen.say("standfastctl verify: is the cluster what the inventory says?")
-        self.screen.console.file.flush()
-        return subprocess.run([*fab.PROGRAM, "verify"], cwd=PROJECT, check=False).returncode == 0
 
     def leave_whole(self, why: str, code: int) -> int:
         """Stop the feed, switch on what was killed, and say how things stand. Returns `code`."""
