@@ -34,8 +34,8 @@ def names(cluster: Cluster, host: Host, seconds: float = 0) -> list[Finding]:
         found = loaded(_certificate(cluster, place))
         if not (why := misnamed(identities.broker(cluster, host), found) if found else "is none"):
             return []
-    look = RENEW if cluster.metadata == "kraft" else ROLL
-    return [Finding(place, "a certificate with the inventory's names", f"it {why}", look)]
+    expected = "a certificate with the inventory's names"
+    return [Finding(place, expected, f"it {why}", _reload(cluster))]
 
 
 def advertised(cluster: Cluster, host: Host) -> list[Finding]:
@@ -52,7 +52,8 @@ def advertised(cluster: Cluster, host: Host) -> list[Finding]:
     if told != host.external:
         return [Finding(place, f"it advertises {host.external}", told, ROLL)]
     if host.external_host not in (held := alt_names(found) if found else []):
-        return [Finding(place, f"a certificate for {host.external_host}", ", ".join(held), ROLL)]
+        expected = f"a certificate for {host.external_host}"
+        return [Finding(place, expected, ", ".join(held), _reload(cluster))]
     return []
 
 
@@ -85,6 +86,10 @@ def forwarded(cluster: Cluster, host: Host, certificate: str) -> list[Finding]:
     held = ", ".join(alt_names(found) if (found := loaded(certificate)) else ())
     look = f"forward it to {_listener(cluster, host)}, as plain TCP"
     return [Finding(host.external, f"{host.name}'s broker", f"the server of [{held}]", look)]
+
+
+def _reload(cluster: Cluster) -> str:
+    return RENEW if cluster.metadata == "kraft" else ROLL
 
 
 def _listener(cluster: Cluster, host: Host) -> str:

@@ -7,6 +7,7 @@ import subprocess
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
@@ -266,7 +267,10 @@ def test_an_authority_with_name_constraints_signs_no_name_outside_them(tmp_path:
 def test_verify_names_the_command_that_makes_a_broker_present_its_names(
     tmp_path, monkeypatch, mode, then
 ):
-    cluster = loaded(tmp_path, *mode)
+    cluster = loaded(tmp_path, EXTERNAL, *mode)
+    host = cluster.hosts["kafka1"]
+    told = SimpleNamespace(brokers={host.broker_id: host.external})
+    monkeypatch.setattr(listeners.questions, "kafka_metadata", lambda *_: told)
     monkeypatch.setattr(listeners, "_certificate", lambda *_: "")
-    (found,) = listeners.names(cluster, cluster.hosts["kafka1"])
-    assert found.look == f"standfastctl deploy, then standfastctl {then}"
+    found = listeners.names(cluster, host) + listeners.advertised(cluster, host)
+    assert [one.look for one in found] == [f"standfastctl deploy, then standfastctl {then}"] * 2
