@@ -105,8 +105,11 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 servers: names build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
 	@$(LAB_TESTS) --session-timeout 900 -n 4 --dist loadfile -m "not drill" tests/servers
 
+# One drill can take half an hour on two cores, and a file of them several hours.
+DRILL := --timeout 3600 --durations 15
+
 check: setup ## one test file on the lab that is there: T=tests/drills/test_faults.py, or T="… -k kill_9"
-	@$(LAB_TESTS) $(or $(T),$(error check: say which: T=tests/drills/test_faults.py))
+	@$(VENV)pytest $(DRILL) --maxfail 3 $(or $(T),$(error check: say which: T=tests/drills/test_faults.py))
 
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
 	@$(VENV)python -m standfastctl.drills.push
@@ -125,8 +128,8 @@ RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
 test-long: dist lab-up ## what `make test` leaves out, on the lab of INVENTORY: hours; resumes; ONLY=test_roll, MINUTES=60, AGAIN=1
 	@sh setup.sh kcat chromium
 	@$(RESUME) -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT)
-	@$(RESUME) --timeout 1800 --durations 15 $(LONG_SERVERS)
-	@$(RESUME) --timeout 1800 --durations 15 $(call long_lab,$(INVENTORY))
+	@$(RESUME) $(DRILL) $(LONG_SERVERS)
+	@$(RESUME) $(DRILL) $(call long_lab,$(INVENTORY))
 
 test-long-report: .venv/.whole ## which of those passed on this commit, in each mode? needs no lab
 	@report() { $(LONG) -qq --long-report "$$@" || missing=1; }; missing=0; \
@@ -139,7 +142,7 @@ quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: d
 
 five: setup dist ## five brokers of which any two die, on a lab of their own
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab up
-	@INVENTORY=inventory/lab-five.yml $(VENV)pytest --timeout 1800 --durations 15 tests/drills/test_five_brokers.py
+	@INVENTORY=inventory/lab-five.yml $(VENV)pytest $(DRILL) tests/drills/test_five_brokers.py
 	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab down
 
 drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200

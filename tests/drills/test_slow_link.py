@@ -17,7 +17,7 @@ from standfastctl.lab.machine import Lab
 from tests.lab.conftest import inventory_with, made_live
 from tests.lab.test_status import FAB, environment, fab, until
 
-pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
 CASES = [(ms, busy) for ms in (0, 80, 200, 400) for busy in (0, 3)]
 
 
