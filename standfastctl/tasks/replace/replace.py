@@ -163,7 +163,7 @@ class Replacement:
             raise RemoteError(f"whether a limit for its copies is left is not known: {left[0]}")
         whole = not (last_stand(seen) or narrowed(seen.machines.values()))
         if whole:
-            self.deploy(Part.ALL)
+            self.deploy(Part.ALL, everywhere)  # the others' list of topics names the brokers too
         if whole and elsewhere and (code := self.roll()):
             return code
         code = self.sinks() if hosts else 0
