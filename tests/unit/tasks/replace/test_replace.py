@@ -169,6 +169,16 @@ def test_the_others_learn_a_new_address_once_the_copies_are_in_sync(
     assert done == [*FIRST, *FILLED, "roll", *LAST]
 
 
+@pytest.mark.parametrize("moved", [False, True])
+def test_the_list_of_topics_is_put_in_place_wherever_it_was_staged(moved, done, monkeypatch):
+    """It names the brokers' addresses, and only a whole deploy puts it in place."""
+    reach = {}
+    monkeypatch.setattr(replace.decide, "unknown", lambda *_: moved)
+    monkeypatch.setattr(Replacement, "deploy", lambda _, of, on=False: reach.update({of: on}))
+    run()
+    assert reach == {Part.SERVICES: moved, Part.ALL: moved}
+
+
 def test_a_controller_at_a_new_address_starts_only_once_the_brokers_know_it(done, monkeypatch):
     monkeypatch.setattr(replace.decide, "unaware", lambda *_: ["kafka on kafka1"])
     monkeypatch.setattr(replace.moved, "announce", lambda *_: done.append("announce"))
