@@ -86,7 +86,8 @@ def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     most = len(voters)
     answer = sum(not v.complaint for name, v in seen.voters.items() if name in voters)
     title, service = cluster.quorum.title, cluster.quorum.service
-    what = f"{title} has no quorum: {answer} of {most} voters answer, {most // 2 + 1} must"
+    short = "and none of them leads" if answer > most // 2 else f"{most // 2 + 1} must"
+    what = f"{title} has no quorum: {answer} of {most} voters answer, {short}"
     here = [name for name in cluster.voters if name not in explain.away]
     mends = [cause.do for cause in explain.together(service, here, explain.voter)]
     first, _ = way_back(cluster, seen, explain)

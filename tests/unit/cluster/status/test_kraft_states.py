@@ -75,9 +75,9 @@ def lag(answers: Answers) -> None:
     answers["voters"]["witness1"]["synced"] = 3
 
 
-def lose_quorum(answers: Answers) -> None:
-    stop(answers, "kafka3", "witness2", "kafka2")
-    for name in ("kafka1", "witness1"):
+def lose_quorum(answers: Answers, stopped=("kafka3", "witness2", "kafka2")) -> None:
+    stop(answers, *stopped)
+    for name in answers["voters"].keys() - stopped:
         answers["voters"][name] |= {"state": "", "synced": None}
     answers["registry"] = {"complaint": "no KRaft voter serves"}
 
@@ -111,6 +111,10 @@ STATES = {
         "KRaft on kafka2 counts other voters than the inventory's; next: keep the deployed",
     ),
     "no quorum": (lose_quorum, "KRaft has no quorum: 2 of 5 voters answer, 3 must"),
+    "no leader": (
+        lambda a: lose_quorum(a, ["kafka3"]),
+        "KRaft has no quorum: 4 of 5 voters answer, and none of them leads",
+    ),
     "fenced": (lambda a: unlist(a, 2), "kafka on kafka2 is fenced, and gets no partitions, though"),
     "unregistered": (unlist, "its probe restarts it; or else systemctl kill --signal=KILL"),
     "unreadable": (
