@@ -51,7 +51,7 @@ def voters(args: argparse.Namespace) -> tuple[str, list[str]]:
     """Return the mode and the voters that the options name. Raises UserError."""
     given = (
         ("zookeeper", args.zookeeper, "--zookeeper"),
-        ("kraft", args.controllers, "--controllers"),
+        ("kraft", getattr(args, "controllers", None), "--controllers"),
     )
     named = {mode: checked(mode, at.split(","), key) for mode, at, key in given if at is not None}
     return of_both(named, "--zookeeper or --controllers")
