@@ -37,7 +37,7 @@ def topic(
     else:
         made = NewTopic(name, 1, replica_assignment=[replication], config=config)
     admin = connect.admin(cluster)
-    for future in admin.create_topics([made]).values():
+    for future in admin.create_topics([made], request_timeout=15).values():
         future.result(15)
     try:
         yield name

@@ -236,7 +236,8 @@ def test_the_first_intact_broker_leads_after_a_power_cut_and_a_rescue_overrules_
     it.kill(1, 2, 3)
     it.servers.controller(it.cluster, "kafka1")
     assert it.gate(3) == 0
-    assert (it.partition().isr, it.partition().eligible) == ((3,), (2, 3))
+    assert it.partition().isr == (3,)
+    assert it.partition().eligible in ((1, 3), (2, 3))  # with the other that was fenced last
     # Kafka would halt on the first, and without the second set the only in-sync replica aside.
     for name in (small_files.META, f"trades-0/{small_files.METADATA}"):
         (it.data(3) / name).write_bytes(bytes(40))

@@ -105,7 +105,7 @@ def test_what_the_backup_takes_for_in_sync_and_fell_behind_leads_nothing(
     until(lambda: "" if len(connect.registry(cluster, 30)) == 5 else "not every broker is there")
     made = NewTopic(TOPIC, 1, replica_assignment=[[h.broker_id for h in cluster.hosts.values()]])
     admin = connect.admin(cluster)  # it has to live until the answer is there
-    admin.create_topics([made])[TOPIC].result(60)
+    admin.create_topics([made], request_timeout=PATIENCE)[TOPIC].result(PATIENCE)
     in_sync(cluster, *cluster.hosts)
     send(cluster, 0, 100)
     before = tree.read(at)
