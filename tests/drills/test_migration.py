@@ -14,8 +14,10 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.connect.inventory import MIGRATION
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
+from standfastctl.drills.faults import blackouts
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.outside import outside
+from standfastctl.drills.plan import Planned
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
@@ -190,3 +192,15 @@ def test_all_hosts_lose_power_while_their_servers_are_in_different_stages(lean, 
             it.in_sync()
         run(both, "migrate", "--finalize")
     assert "at kraft" in run(both, "status")
+
+
+@pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
+def test_at_rest_in_stage_3_the_last_in_sync_stays_dead_or_returns_empty(lean, both, tmp_path):
+    """After a power cut on all. Kafka would elect that broker, and no other."""
+    with flowing(lean, "rest", LITTLE) as stream:
+        run(both, "migrate")
+        it = Ground(load(both), Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
+        for fault in (blackouts.stays_dead, blackouts.emptied):
+            fault(it, Planned(fault.__name__, tuple(lean.hosts)[:1], aim=blackouts.LAST))
+        run(both, "migrate", "--back")
+        run(lean.path, "verify")
