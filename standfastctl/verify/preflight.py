@@ -194,10 +194,15 @@ class Preflight:
                 tries = [k for k in knocks if (k.by == reach.CONTROLLER) == mine]
                 self.cell("network", label, name, reach.reached(cluster.machines[name], tries))
         hosts = [name for name in cluster.hosts if name in self.seen]
+        deployed = [name for name in hosts if self.seen[name].machine.set_of("base").installed]
         for sink in cluster.sinks.values():
             if not isinstance(sink, PostgresqlSink):
                 continue
-            tried = connect.each(hosts, partial(ground.database, cluster, sink))
+            # A lab's own database lets a host in only when that host is deployed on.
+            own = sink.host in {one.address for one in cluster.databases.values()}
+            tried = connect.each(
+                deployed if own else hosts, partial(ground.database, cluster, sink)
+            )
             for name, found in tried.items():
                 if found is not None:
                     self.cell("network", f"{sink.name} takes records", name, found)

@@ -31,6 +31,8 @@ from standfastctl.cluster.preflight.reach import (
 )
 from standfastctl.cluster.system.system import Program, System
 from standfastctl.queries import knock, look, survey
+from standfastctl.verify import ground
+from standfastctl.verify.preflight import Preflight
 from tests.unit.verify_base import lab, machine, sets
 
 PLAIN = Survey(0o022, (), "", False, "", True, "", "127.0.0.1 localhost\n")
@@ -52,6 +54,17 @@ def said(seen: Seen) -> dict[str, str]:
 @pytest.mark.parametrize("there", [bare(), machine()], ids=["bare", "with a cluster that runs"])
 def test_a_machine_that_is_fit_has_no_finding(there: MachineSeen) -> None:
     assert said(Seen(there, PLAIN)) == {}
+
+
+@pytest.mark.parametrize(("own", "tried"), [(True, ["kafka1"]), (False, ["kafka1", "kafka3"])])
+def test_a_bare_host_must_reach_the_sites_database_but_not_yet_a_labs_own(own, tried, monkeypatch):
+    it = Preflight.__new__(Preflight)
+    it.cluster, it.results = lab() if own else replace(lab(), databases={}), []
+    it.seen = {"kafka1": Seen(machine(), PLAIN), "kafka3": Seen(bare(), PLAIN)}
+    monkeypatch.setattr(ground, "knocks", lambda *_: {})
+    monkeypatch.setattr(ground, "database", lambda *_: [])
+    it.network()
+    assert [result.machine for result in it.results] == tried
 
 
 META = {"cluster.id": "abc", "broker.id": "7"}
