@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
 
+from standfast.kraft.controllers import Controllers
 from standfastctl import connect
 from standfastctl.cluster.files.layout import DATA, UNITS
 from standfastctl.drills import hosts
@@ -105,10 +106,18 @@ def last_in_sync(it: Ground, topic: str) -> str:
         def look() -> str:
             state = voters.registered().isr[f"{topic}/0"]
             if state["leader"] >= 0:
+                if it.cluster.zookeeper:  # a migration, so Kafka 3.9
+                    _fence(it, state["leader"])
                 raise NotYet(f"in sync are {state['isr']}")
             return names[state["isr"][0]]
 
         return wait_until(look, LONG, "the controllers to fence every broker", every=0.3)
+
+
+def _fence(it: Ground, broker: int) -> None:
+    """Kafka 3.9's controllers look for dead brokers only after they have heard from some broker."""
+    with Controllers(list(it.cluster.controllers.values())) as controllers:
+        controllers.heartbeat(broker, controllers.image(10).brokers[broker].epoch, True, 10)
 
 
 def _aim(it: Ground, entry: Entry) -> str:
