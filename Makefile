@@ -126,7 +126,7 @@ RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
   $(if $(MINUTES),--long-until $$(($(shell date +%s) + 60 * $(MINUTES))))
 
 test-long: dist lab-up ## what `make test` leaves out, on the lab of INVENTORY: hours; resumes; ONLY=test_roll, MINUTES=60, AGAIN=1
-	@sh setup.sh kcat chromium
+	@sh setup.sh kcat chromium vde
 	@$(RESUME) -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT)
 	@$(RESUME) $(DRILL) $(LONG_SERVERS)
 	@$(RESUME) $(DRILL) $(call long_lab,$(INVENTORY))

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the Debian packages that this machine lacks, by apt.
-# Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium, kcat; default: the first three
+# Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium, kcat, vde; default: the first three
 set -eu
 
 say() { echo "standfast: $*" >&2; }
@@ -30,6 +30,8 @@ java java default-jre-headless
 maven mvn maven
 chromium chromium chromium
 kcat kcat kcat
+vde vde_switch vde-switch
+vde wirefilter vde-wirefilter
 PACKAGES
 )
 ! needed control || "${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
