@@ -18,12 +18,21 @@ from standfastctl.drills.result import Result
 from standfastctl.drills.stream import Stream
 from standfastctl.lab.machine import Lab, enter
 from tests.lab.aftermath import pytest_runtest_makereport, pytest_runtest_setup
-from tests.lab.conftest import STANDING, cluster, deployed, figure, lab, pytest_terminal_summary
+from tests.lab.conftest import (
+    STANDING,
+    cluster,
+    deployed,
+    figure,
+    full_lab,
+    lab,
+    pytest_terminal_summary,
+)
 
 __all__ = [
     "cluster",
     "deployed",
     "figure",
+    "full_lab",
     "ground",
     "lab",
     "pytest_runtest_makereport",

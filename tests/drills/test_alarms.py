@@ -21,6 +21,7 @@ from datetime import datetime
 import pytest
 from confluent_kafka import TopicPartition
 
+from standfast.kraft.controllers import Controllers
 from standfast.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
@@ -52,7 +53,7 @@ from tests.drills.conftest import loaded
 from tests.drills.own_topic import delete, fill, topic
 from tests.lab.conftest import Figure
 
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("full_lab")]
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 LETTERS = "trades.dead-letter"
@@ -73,7 +74,8 @@ for _ in range(int(sys.argv[1])):
 
 
 def row(cause: str) -> Alarm:
-    return next(one for one in alarms_of("zookeeper") if re.fullmatch(one.pattern, cause))
+    rows = alarms_of(connect.cluster().metadata)
+    return next(one for one in rows if re.fullmatch(one.pattern, cause))
 
 
 class Drill:
@@ -312,7 +314,8 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     spool = "/var/tmp/drill-spool"
     drill.do("witness2", f"{run} --spool {spool}", f"systemctl stop drill-feed; rm -r {spool}")
     monitor.shows(cluster, "down")  # alarms-one cannot be written
-    _no_controller(drill)
+    if cluster.metadata == "zookeeper":  # KRaft has none while it has no quorum: see below
+        _no_controller(drill)
     drill.heard(*causes, "under-replicated", "not-scraped", "feed-waits", "feed-spool")
     drill.brings("last-stand", "offline", "min-isr-lowered")
     it.cut("kafka2")
@@ -389,11 +392,28 @@ def test_a_clock_that_nobody_vouches_for(drill: Drill) -> None:
 
 
 def test_servers_hang(drill: Drill) -> None:
-    drill.brings("hang-kafka", "hang-zookeeper")
+    voter = drill.cluster.quorum.service
+    drill.brings("hang-kafka", f"hang-{voter}")
     drill.do("kafka2", "systemctl kill -s STOP kafka")
-    drill.do("witness2", "systemctl kill -s STOP zookeeper")
-    drill.heard("hang-kafka", "hang-zookeeper")
-    drill.ended("hang-kafka", "hang-zookeeper")
+    drill.do("witness2", f"systemctl kill -s STOP {voter}")
+    drill.heard("hang-kafka", f"hang-{voter}")
+    drill.ended("hang-kafka", f"hang-{voter}")
+
+
+@pytest.mark.metadata("kraft")
+def test_a_broker_is_unregistered_and_then_cannot_reach_the_controllers(drill: Drill) -> None:
+    cluster = drill.cluster
+    drill.brings("unregistered")
+    with Controllers(list(cluster.controllers.values())) as controllers:
+        controllers.unregister(cluster.hosts["kafka3"].broker_id, 10)
+    drill.heard("unregistered")
+    drill.ended("unregistered")
+    drill.it.in_sync()
+    drill.brings("metadata-lag")
+    drops = f"meta skuid kafka tcp dport {cluster.quorum.port} drop"
+    table = f"table inet drill {{ chain out {{ type filter hook output priority 0; {drops}; }}; }}"
+    drill.do("kafka3", f"echo '{table}' | nft -f -", "nft delete table inet drill")
+    drill.heard("metadata-lag")
 
 
 def test_the_gates_hold_servers_back(drill: Drill) -> None:
@@ -402,13 +422,15 @@ def test_the_gates_hold_servers_back(drill: Drill) -> None:
         topic(drill.cluster, "alarms-gate", [2], min_insync_replicas="1")
     )
     drill.send(name, os.urandom(5000))
-    drill.brings("gate-zookeeper", "gate-clock", "gate-kafka", "mended-kafka")
-    drill.do("witness2", f"{FLIPS} zookeeper -; systemctl kill -s KILL zookeeper")
+    voter = drill.cluster.quorum.service
+    log = "zookeeper" if voter == "zookeeper" else "metadata"
+    drill.brings(f"gate-{voter}", "gate-clock", "gate-kafka", "mended-kafka")
+    drill.do("witness2", f"{FLIPS} {log} -; systemctl kill -s KILL {voter}")
     ran, flip = f"{DATA}/replication-offset-checkpoint", f"{FLIPS} active {name} 0"
     stands = f"systemctl kill -s STOP kafka; sleep 2; touch -d '30 days ago' {ran}"
     drill.do("kafka2", f"{stands}; {flip}; systemctl kill -s KILL kafka")
     try:
-        drill.heard("gate-zookeeper", "gate-clock")
+        drill.heard(f"gate-{voter}", "gate-clock")
         drill.do("kafka2", f"touch {ran}")
         drill.heard("gate-kafka")
     finally:
@@ -418,10 +440,12 @@ def test_the_gates_hold_servers_back(drill: Drill) -> None:
 
 
 def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
-    drill.brings("no-quorum")
+    voter = drill.cluster.quorum.service
+    causes = ["no-quorum"] if voter == "zookeeper" else ["no-quorum", "controllers"]
+    drill.brings(*causes)
     for host in ("kafka3", "witness1", "witness2"):
-        drill.do(host, "systemctl stop zookeeper", "systemctl start zookeeper")
-    drill.heard("no-quorum")
+        drill.do(host, f"systemctl stop {voter}", f"systemctl start {voter}")
+    drill.heard(*causes)
     drill.undo.close()
     drill.brings("unreachable")
     for host in drill.cluster.nodes:  # the producer still answers
@@ -435,5 +459,8 @@ def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
 def test_that_was_every_row(whole: Drill) -> None:
     # The lab has no `creates` and no `size`: tests/servers/security/test_created.py raises those.
     elsewhere = {"ensemble", "unsafe-topics", "outgrown"}
-    causes = {one.cause for one in alarms_of("zookeeper")}
+    if whole.cluster.metadata == "kraft":
+        # One needs a race and one a bug in Kafka: a unit test has the alarm, rules.yml the rule.
+        elsewhere |= {"unclean-election", "metadata-errors"}
+    causes = {one.cause for one in alarms_of(whole.cluster.metadata)}
     assert causes - {row(c).cause for c in whole.since} == elsewhere

@@ -49,6 +49,13 @@ def lab(cluster: Cluster) -> Lab:
 
 
 @pytest.fixture(scope="session")
+def full_lab(cluster: Cluster) -> None:
+    """Skips the test on a lab that has only the cluster's own machines."""
+    if not (cluster.databases and cluster.monitors and cluster.producers):
+        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
+
+
+@pytest.fixture(scope="session")
 def figure() -> Iterator[Figure]:
     """Call it with what was measured, its seconds, and the target: it ends up in
     build/figures.json and under the tests.

@@ -19,7 +19,7 @@ from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 HOLE = 40  # records
 # Of a host's file: takes rows out, changes one, and puts in one that the log does not have; prints
 # which. With "mend" it takes the latter two out.

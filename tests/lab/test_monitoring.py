@@ -22,7 +22,7 @@ from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.drills.planted import Secrets
 from tests.lab.conftest import Figure, inventory_with
 
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 MEMORY = 30e6  # bytes that node_exporter may take
 AGENTS = {"zookeeper": ("kafka", "zookeeper"), "kraft": ("kafka-kraft", "kafka-controller")}
 OTHER_BOARD = {"zookeeper": "kraft", "kraft": "ensemble"}

@@ -24,7 +24,7 @@ headers = {"Content-Type": "application/json", "Idempotency-Key": key}
 request = urllib.request.Request(url, body, headers)
 print(urllib.request.urlopen(request, timeout=20).read().decode())
 """
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 
 
 def post(cluster, topic="trades", key=None):

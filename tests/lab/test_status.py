@@ -19,7 +19,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.lab.conftest import Figure
 
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.usefixtures("deployed")
 
 FAB = str(Path(sys.executable).parent / "fab")
 ALIVE = 2.0  # seconds: the target
@@ -69,7 +69,8 @@ def test_all_alive_is_full_and_said_at_once(cluster: Cluster, figure: Figure) ->
     assert all(host in done.stdout for host in cluster.voters)
     for name, host in found["hosts"].items():
         assert all(p["state"] == "active" for p in host["processes"].values()), name
-    assert {n for n, h in found["hosts"].items() if h["controller"]} < set(cluster.hosts)
+    (controller,) = (name for name, host in found["hosts"].items() if host["controller"])
+    assert controller in (cluster.voters if cluster.metadata == "kraft" else cluster.hosts)
     assert all(group["records"] is not None for group in found["groups"].values())
     figure("standfastctl status, all alive", min(once, twice), ALIVE)
 
