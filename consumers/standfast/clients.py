@@ -257,8 +257,16 @@ def _context(folder: Path, anybody: bool) -> ssl.SSLContext:
     With `anybody` it checks neither. The files are read each time: they may have been renewed.
     Raises UserError.
     """
-    try:
+
+    def read() -> ssl.SSLContext:
         return _context_of(folder, anybody, *((folder / of).read_bytes() for of in (SERVERS, OWN)))
+
+    try:
+        # OpenSSL opens the file for the certificate, and again for the key. A renewal can fall
+        # between the two, and they do not match.
+        with suppress(OSError):
+            return read()
+        return read()
     except OSError as error:
         what = f"holds no identity that can be used ({OWN}, {SERVERS}): {error.strerror or error}"
         raise UserError(str(folder), what) from error

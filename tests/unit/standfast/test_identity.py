@@ -64,6 +64,24 @@ def test_a_certificate_that_is_for_clients_alone_is_no_servers(
         answer(cluster, tmp_path / "own", operator(cluster))
 
 
+def test_a_renewal_between_reading_the_certificate_and_its_key_is_no_error(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own, load = authority.operator(cluster) / OWN, ssl.SSLContext.load_cert_chain
+    renewed = tmp_path / "renewed"
+    authority.write(renewed, authority.of(cluster).files(operator(cluster)))
+
+    def torn(context: ssl.SSLContext, file: Path) -> None:
+        if file != own or not (renewed / OWN).exists():
+            return load(context, file)
+        old = own.rename(tmp_path / "old.pem")
+        return load(context, old, (renewed / OWN).rename(own))
+
+    monkeypatch.setattr(ssl.SSLContext, "load_cert_chain", torn)
+    assert answer(cluster, tmp_path / "own", HERE) == b"who?"
+    assert (tmp_path / "old.pem").exists()
+
+
 def test_a_program_is_who_the_environment_says_or_else_its_user(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
