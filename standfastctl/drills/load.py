@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from standfast.clients import IDENTITY
 from standfast.feed.ledger import Ledger, acknowledgements, read_head
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
@@ -44,9 +45,11 @@ class Load:
         seed: int = 1,
         name: str = "drill",
         package: Path = HOME / "consumers",
+        identity: Path | None = None,
     ) -> None:
         """Nothing is sent yet. `folder` is made, and keeps the ledger and the feed's log; `rate` is
-        in records a second; `package` holds the `standfast` whose feed runs.
+        in records a second; `package` holds the `standfast` whose feed runs, and `identity` its
+        certificate if that is not the operator's.
         """
         if not cluster.is_lab:
             connect.die(f"{cluster.name}: is no lab, and made-up trades go to no other", code=2)
@@ -61,7 +64,9 @@ class Load:
             *("--name", name, "--ledger", str(self.ledger), "--drain", str(DRAIN)),
             *("--settings", str(folder / "producer.properties"), "--no-progress", "--summary"),
         ]
-        self._package = package
+        self._variables = {"PYTHONPATH": str(package)}
+        if identity:
+            self._variables[IDENTITY] = str(identity)
         self.history = History()
         self.summary: dict[str, Any] = {}
         self._head: Ledger | None = None
@@ -86,7 +91,7 @@ class Load:
                 [*self._command, *(["--resume"] if resume else [])],
                 stdout=subprocess.PIPE,
                 stderr=log,
-                env=os.environ | {"PYTHONPATH": str(self._package)},
+                env=os.environ | self._variables,
                 text=True,
                 # Ctrl-C is for the drill to handle: it stops the feed in its own time.
                 start_new_session=True,

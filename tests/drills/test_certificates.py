@@ -9,16 +9,19 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.settings.values import FEED
 from standfastctl.connect import authority
 from standfastctl.drills import hosts
 from standfastctl.drills.fab import fab
 from standfastctl.drills.hosts import Unit, unit
+from standfastctl.drills.seen import Seen
 from standfastctl.drills.wait import LONG, wait_until
-from standfastctl.tasks.identity import look, renew, restart
+from standfastctl.tasks.identity import handout, look, renew, restart
 from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
 from tests.lab.conftest import Figure
 
-LIFE = 150.0  # seconds that certificates are good for, to see what comes after
+# Seconds that certificates are good for, to see what comes after. They must outlast `renew` itself.
+LIFE = {"zookeeper": 150.0, "kraft": 400.0}
 BACK = 180.0  # target in seconds
 
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
@@ -52,10 +55,12 @@ def test_other_authorities_take_over_under_a_stream(cluster: Cluster, figure: Fi
     before, first = servers(cluster), next(iter(cluster.hosts))
     old = authority.of(cluster).certificates
     for words in (["authority"], ["authority", "--retire"]):
-        # The feed starts again between the steps, as every application does.
-        with flowing(cluster, "authority", LITTLE) as stream:
+        # The feed starts again between the steps with its new folder, as every application does.
+        with flowing(cluster, "authority", LITTLE, identity=handout.write(cluster, FEED)) as stream:
             with stream.fault(what := " ".join(["fab", *words])):
                 went_well(fab(cluster.path, *words))
+            # `--retire` also replaces the operator's certificate, which a client reads only once.
+            stream.seen = Seen(cluster, stream.folder / "clients.log")
             figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
     only_kraft_restarted(cluster, before)
     assert not {*old.values()} & {*authority.of(cluster).certificates.values()}
@@ -72,7 +77,7 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
     with flowing(cluster, "ended", LITTLE) as stream:
         try:
             with monkeypatch.context() as patch:
-                patch.setattr(authority, "LIFE", timedelta(seconds=LIFE))
+                patch.setattr(authority, "LIFE", timedelta(seconds=LIFE[cluster.metadata]))
                 patch.setattr(connect, "begin", lambda _: cluster)
                 # On KRaft all restart at once: one at a time they would outlast LIFE.
                 patch.setattr(restart, "_lacking", lambda _, asked, *__: list(asked))
