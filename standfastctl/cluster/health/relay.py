@@ -86,5 +86,5 @@ def rights(producer: Producer, tls: bool, answer: Answer) -> Iterator[Finding]:
     for topic, operations in granted.items() if tls else ():
         needed = {"WRITE", "DESCRIBE", "DESCRIBE_CONFIGS"} if topic in producer.topics else set()
         if more := ", ".join(sorted(set(operations) - needed)):
-            where = f"{DEPLOY}; kafka-acls.sh --list on a host"
+            where = "kafka-acls.sh --remove; standfastctl plan lists all ACLs that are left over"
             yield Finding(f"topic {topic}", "only the inventory's rights", f"also {more}", where)
