@@ -274,6 +274,11 @@ def test_the_way_back_makes_the_broker_the_controller(site):
         assert (
             int(client.get(EPOCH)[0]) >= json.loads(client.get(STATE)[0])["controller_epoch"] > 20
         )
+    # Only the new controller can tell the broker of this topic. Stopped before it has heard from
+    # that one, the broker would wait five minutes for KRaft's consent.
+    site.create("between")
+    admin = connect.admin(site.cluster)
+    until(lambda: "between" not in admin.list_topics(timeout=PATIENCE).topics)
     site.send()
 
 
@@ -288,7 +293,6 @@ def test_the_broker_serves_its_records_on_zookeeper_alone(site):
 
 
 def test_a_second_attempt_ends_without_zookeeper(site):
-    site.create("between")
     before = site.before | site.in_zookeeper()
     shutil.rmtree(site.log)
     site.start_controller(WAITING, first=True)
