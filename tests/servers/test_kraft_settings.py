@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import socket
 from collections.abc import Iterator
 from pathlib import Path
 from zipfile import ZipFile
@@ -61,3 +63,18 @@ def test_the_controller_creates_and_keeps_topics_as_the_brokers_settings_say(sec
 def test_the_controller_denies_what_a_broker_forwards_for_an_application(secured, tmp_path):
     client = admin(secured, identities.application(secured, "feed"), tmp_path / "feed")
     assert refusal(client.create_topics([NewTopic("own")])) == KafkaError.TOPIC_AUTHORIZATION_FAILED
+
+
+def test_a_broker_gives_a_slow_tls_handshake_more_time(tmp_path):
+    cluster = kraft.cluster(authority=tmp_path / "authority", settings={}, number=1)
+    address, port = cluster.voter_addresses["kafka1"].split(":")
+
+    def impatient() -> str:
+        log = (tmp_path / "broker-kafka1/out").read_text()
+        waits = re.findall(r"connection setup timeout. The timeout value is (\d+) ms", log)
+        return "" if any(int(ms) > 1500 for ms in waits) else f"it gave up after {waits} ms"
+
+    # In the controller's place, the kernel accepts each connection and nobody answers.
+    with kraft.Servers(tmp_path) as servers, socket.create_server((address, int(port))):
+        servers.broker(cluster, "kafka1")
+        kraft.until(impatient)

@@ -250,14 +250,14 @@ sections:
         value: 250
         reason: >-
           The random voter may be the dead one again. A failed connection ends that round early, and
-          excludes it from the next choice. This covers TCP alone, not the TLS handshake. By default 10000.
+          excludes it from the next choice. It covers the TLS handshake too. By default 10000.
         safe: {at_most: 1000, why: "a broker could wait for a dead controller until it is fenced"}
       - name: socket.connection.setup.timeout.max.ms
         only: kraft
-        value: 500
+        value: 5000
         reason: >-
-          That timeout doubles with each failure, up to this. Raise it if a round trip between two
-          machines can take 400 ms. By default 30000.
+          That timeout doubles with each failure, up to this. A broker never reaches a server whose
+          handshake takes longer, as on a busy machine. By default 30000.
         limit: {at_least: 100, why: "no connection to another machine could be relied on"}
       - name: controller.socket.timeout.ms
         only: kraft
