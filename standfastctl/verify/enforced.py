@@ -7,7 +7,7 @@ from dataclasses import astuple, replace
 
 from standfast.servers.grants import ALIKE, Grant, enforced
 from standfastctl import connect
-from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.health.finding import REVOKE, Finding
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security.grants import DENIED, grants
 from standfastctl.cluster.settings.patterns import covers
@@ -49,7 +49,7 @@ def _left_over(cluster: Cluster, rules: list[Grant]) -> list[Finding]:
             f"{one.principal}: delete on topic {one.name}",
             "no such ACL",
             f"it may delete the records of {topic}",
-            "kafka-acls.sh --remove; standfastctl plan lists all ACLs that are left over",
+            REVOKE,
         )
         for one in rules
         if (one.kind, one.operation) == ("topic", "delete") and one.principal not in denied

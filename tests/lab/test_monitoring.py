@@ -72,9 +72,9 @@ def test_the_monitor_serves_the_page_and_fab_writes_it(
     figure("the live page", time.monotonic() - began, 1)
     done = fab(cluster.path, "page", f"--into={tmp_path}/page.html")
     assert done.code == 0, done.text
-    rules = ">controller<" if cluster.metadata == "zookeeper" else ">leader<"
+    role = ">controller<" if cluster.metadata == "zookeeper" else ">leader<"
     for html in (live, (tmp_path / "page.html").read_text()):
-        for words in ("<title>full", "Records a second", "begins a deploy", rules):
+        for words in ("<title>full", "Records a second", "begins a deploy", role):
             assert words in html
 
 
