@@ -94,6 +94,12 @@ standfastctl/tasks/roll/step.py:
     - why: One healthy look is not enough.
       text: if row >= wanted
       becomes: if row >= 1
+    - why: A broker that acknowledges no write is not well.
+      text: own = lost = unacknowledged(
+      becomes: lost = unacknowledged(
+    - why: A process that crashed is watched for longer.
+      text: if crashes and wanted < AFTER_A_CRASH
+      becomes: if False
     - why: A process that is not well gets back what it had.
       text: self.put_back(step, unwell)
       becomes: raise

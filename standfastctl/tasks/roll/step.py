@@ -23,6 +23,7 @@ from standfastctl.cluster.roll import commands, gates
 from standfastctl.cluster.roll.due import Due
 from standfastctl.errors import CommandError
 from standfastctl.queries import ask
+from standfastctl.tasks.roll.canary import unacknowledged
 from standfastctl.tasks.roll.dynamic import Declined, alter, elect_preferred
 from standfastctl.tasks.roll.journal import Journal
 from standfastctl.tasks.roll.rejoin import rejoined
@@ -35,6 +36,7 @@ READS = 3600.0  # seconds that a start gate may read the log; the usual wait sta
 # How many looks in a row must be healthy, by service.
 IN_A_ROW = {"zookeeper": 3, CONTROLLER: 3, "kafka": 3, **dict.fromkeys(AIDES, 1)}
 CONSUMER_IN_A_ROW = 2
+AFTER_A_CRASH = 20  # healthy looks in a row: longer than the probe takes to end a server that hangs
 CRASHES = 2  # restarts by systemd after which the roll stops waiting for a process
 DOING = {
     "restart": "restarting it",
@@ -165,6 +167,7 @@ class Stepper:
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
         first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
+        lost: list[Finding] = []  # after a lost canary, followers that drop out are its fault too
         alone, around = ASKED.get(step.service, (AROUND, AROUND))
         parts = around
         while True:
@@ -179,12 +182,16 @@ class Stepper:
             rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
             if first is None and machine and not gates.runs(machine, step) and _readable(seen):
                 first = seen
+            if step.service == "kafka" and not (row or own or step.down) and (lost or not rest):
+                own = lost = unacknowledged(self.cluster, seen.topics, step.host)
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
             row = row + 1 if not own and not rest and restarts in ("", now) else 0
             restarts = now
             if now.isdigit():
                 fewest = min(int(now), int(now) if fewest is None else fewest)
             crashes = int(now) - fewest if now.isdigit() and fewest is not None else 0
+            if crashes and wanted < AFTER_A_CRASH:
+                wanted, began = AFTER_A_CRASH, began + AFTER_A_CRASH * EVERY
             if row >= wanted:
                 return
             if not own and rest and step.service == "kafka":

@@ -6,7 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from standfast.probe.decide import PATIENCE
 from standfastctl import connect
+from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.roll import commands
 from standfastctl.cluster.roll.due import Due
@@ -21,6 +23,15 @@ LAB = verify_base.lab()
 STEP = Due("kafka1", "kafka", "kafka.service", "restart", "new", "old")
 LIVE = next(s.fingerprint for s in verify_base.sets("kafka1") if s.service == "kafka")
 DONE = replace(STEP, fingerprint=LIVE)  # the captured broker runs with it
+LOST = Finding("broker 1", "a canary's acknowledgement", "none", "its journal")
+
+
+@pytest.fixture(autouse=True)
+def canaries(monkeypatch: pytest.MonkeyPatch) -> list[list[Finding]]:
+    """What becomes of the next canaries; those after them are acknowledged."""
+    ends: list[list[Finding]] = []
+    monkeypatch.setattr(golive, "unacknowledged", lambda *_: ends.pop(0) if ends else [])
+    return ends
 
 
 def settled(monkeypatch: pytest.MonkeyPatch, step: Due = STEP, **changes: object) -> Stopped:
@@ -83,6 +94,53 @@ def test_a_process_is_well_after_several_healthy_looks_in_a_row(
     monkeypatch.setattr(Stepper, "look_at", lambda *_: next(looks))
     Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
     assert len(list(looks)) == 1
+
+
+def test_a_broker_that_acknowledges_no_write_is_not_well(monkeypatch, canaries):
+    canaries.append([LOST])
+    stop = settled(monkeypatch, DONE)
+    assert isinstance(stop, Unwell)
+    assert stop.findings == [LOST]
+
+
+def test_after_a_lost_canary_the_broker_is_tried_though_the_rest_is_ill(monkeypatch, canaries):
+    well = captured.seen("healthy")
+    ill = replace(well, voters=captured.seen("zookeeper-out-of-sync").voters)
+    looks = iter([ill, well, ill, ill, ill, well, well, well])
+    canaries += [[LOST], [LOST], [], []]
+    left = []
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "rejoined", lambda *_: True)
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: left.append(len(canaries)) or next(looks))
+    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
+    assert left == [4, 4, 3, 2, 1, 1, 0, 0]
+
+
+def test_a_broker_that_was_down_needs_no_write(monkeypatch, canaries):
+    """The others may be down still, and then no write is acknowledged."""
+    canaries.append([LOST])
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: captured.seen("healthy"))
+    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(replace(DONE, down=True))
+    assert canaries == [[LOST]]
+
+
+def test_a_process_that_crashed_must_outlast_the_probes_patience(monkeypatch):
+    """One that hangs soon after each start looks well until the probe ends it."""
+    seen = captured.seen("healthy")
+    shown = seen.machines["kafka1"].units["kafka.service"]
+    looks = []
+
+    def look_at(*_):
+        monkeypatch.setitem(shown, "NRestarts", "1" if looks else "0")
+        looks.append(seen)
+        return seen
+
+    needed = PATIENCE / golive.EVERY
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", look_at)
+    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
+    assert len(looks) > needed + 5
 
 
 def test_only_looks_at_the_whole_cluster_end_a_step(monkeypatch: pytest.MonkeyPatch) -> None:
