@@ -247,20 +247,26 @@ def test_what_kafka_takes_while_it_runs_is_applied_without_a_restart(
 
 
 @pytest.mark.drill
+@pytest.mark.parametrize("shut_out", ["all", "followers"])
 def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
-    cluster: Cluster, own: None, tmp_path: Path, figure: Figure
+    cluster: Cluster, own: None, tmp_path: Path, figure: Figure, shut_out: str
 ) -> None:
-    risks = [*cluster.risks, *(f"kafka.settings.{name}" for name in NEVER_REJOINS)]
-    accepted = [{"setting": setting, "reason": "a drill needs it"} for setting in risks]
-    bad = inventory_with(cluster, tmp_path, kafka__settings=NEVER_REJOINS, accept_risk=accepted)
+    """On KRaft one that shuts out only its followers gets in sync, leads, and answers the roll."""
+    first, *others = cluster.hosts.values()
+    refused = {"max.connections.per.ip.overrides": ",".join(f"{h.address}:0" for h in others)}
+    settings = NEVER_REJOINS if shut_out == "all" else refused
+    risks = cluster.risks | {f"kafka.settings.{name}": "a drill needs it" for name in NEVER_REJOINS}
+    accepted = [{"setting": setting, "reason": reason} for setting, reason in risks.items()]
+    more = {"accept_risk": accepted} if shut_out == "all" else {}
+    bad = inventory_with(cluster, tmp_path, kafka__settings=settings, **more)
     with flowing(cluster, "roll-rejoin", LITTLE):
         staged(bad)
         was = links(cluster)
-        done = roll(bad, "--wait", "45")
+        done = roll(bad, "--wait", "45", "--only", first.name)
         assert done.code == 1, done.text
         assert "put back, and is healthy" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
-        figure("a change with which a broker does not rejoin: stopped and put back", done.seconds)
+        figure(f"a broker that shuts out {shut_out}: stopped and put back", done.seconds)
         staged(cluster.path)
     assert "nothing to roll" in went_well(roll(cluster.path)).text
 
