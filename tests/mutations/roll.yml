@@ -95,8 +95,8 @@ standfastctl/tasks/roll/step.py:
       text: if row >= wanted
       becomes: if row >= 1
     - why: A broker that acknowledges no write is not well.
-      text: own = lost = unacknowledged(
-      becomes: lost = unacknowledged(
+      text: own = unacknowledged(
+      becomes: _ = unacknowledged(
     - why: A process that crashed is watched for longer.
       text: if crashes and wanted < AFTER_A_CRASH
       becomes: if False

@@ -13,16 +13,18 @@ from standfast.probe.canary import PATIENCE, SETTINGS
 from standfastctl import connect
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.seen import TopicsSeen
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.roll import gates
 
 
-def unacknowledged(cluster: Cluster, topics: TopicsSeen, host: str) -> list[Finding]:
+def unacknowledged(cluster: Cluster, seen: Snapshot, host: str) -> list[Finding]:
     """Send a canary to a partition that the host's broker leads; return a finding if it is not
-    acknowledged. A broker that leads none of the canary's partitions is not tried.
+    acknowledged. None is sent if it leads no canary partition, or if another broker is ill:
+    a failure would then say nothing about this one.
     """
-    topic, broker = topics.topics.get(cluster.canary.name), cluster.hosts[host].broker_id
+    topic, broker = seen.topics.topics.get(cluster.canary.name), cluster.hosts[host].broker_id
     led = [n for n, p in enumerate(topic.partitions if topic else ()) if p.leader == broker]
-    if not led:
+    if not led or gates.brokers(cluster, seen, but=cluster.hosts[host]):
         return []
     errors: list[object] = []
     producer, seconds = connect.producer(cluster, SETTINGS), stretched(PATIENCE)

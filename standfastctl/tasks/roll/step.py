@@ -167,7 +167,6 @@ class Stepper:
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
         first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
-        lost: list[Finding] = []  # after a lost canary, followers that drop out are its fault too
         alone, around = ASKED.get(step.service, (AROUND, AROUND))
         parts = around
         while True:
@@ -182,8 +181,8 @@ class Stepper:
             rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
             if first is None and machine and not gates.runs(machine, step) and _readable(seen):
                 first = seen
-            if step.service == "kafka" and not (row or own or step.down) and (lost or not rest):
-                own = lost = unacknowledged(self.cluster, seen.topics, step.host)
+            if step.service == "kafka" and not (row or own or step.down):
+                own = unacknowledged(self.cluster, seen, step.host)
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
             row = row + 1 if not own and not rest and restarts in ("", now) else 0
             restarts = now
