@@ -50,11 +50,13 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         where = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
         found.append(Finding(step.name, "a restart that harms nobody", harm, where))
     own = cluster.hosts.get(step.host) if whole or step.service == "kafka" else None
-    found += brokers(cluster, seen, but=own)
+    found += (others := brokers(cluster, seen, but=own))
     found += replicas(cluster, seen.topics, but=own)
     if own is not None:
         few_left = [*keeps_min_isr(seen.topics, own), *copies(seen.topics, own)]
         found += with_repair(cluster, seen.topics, few_left)
+        if not others and not whole and step.runs not in (None, step.good):
+            found += unfollowed(seen.topics, own)
     for name in cluster.consumers:
         if name == step.service or (whole and own is not None):
             found += others_run(cluster, seen, name, step.host)
@@ -139,6 +141,20 @@ def copies(topics: TopicsSeen, host: Host) -> list[Finding]:
             where = f"kafka-reassign-partitions.sh, or delete the topic {name}"
             found.append(Finding(name, "more than one replica", shown, where))
     return found
+
+
+def unfollowed(topics: TopicsSeen, host: Host) -> list[Finding]:
+    """Return a finding if the broker leads partitions without a follower in sync. It names the way
+    out for a broker whose new set keeps its followers away, so that its gate never opens.
+    """
+    every = [p for topic in topics.topics.values() for p in topic.partitions]
+    alone = sum(p.isr == (host.broker_id,) != p.replicas for p in every)
+    shown = f"none on {alone} partitions, and it was never healthy with its settings"
+    where = (
+        f"if they keep its followers away: systemctl stop kafka.service on {host.name}, "
+        "which takes those partitions offline, then standfastctl roll"
+    )
+    return [Finding(f"broker {host.broker_id}", "followers in sync", shown, where)] if alone else []
 
 
 def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> list[Finding]:

@@ -185,6 +185,16 @@ def test_nothing_is_restarted_in_a_last_stand(name: str, words: str, service: st
     assert words in before(name, alive, service)
 
 
+def test_a_broker_that_nobody_follows_on_an_unproven_set_is_told_the_way_out() -> None:
+    alone, way = with_partition((1,)), "systemctl stop kafka.service on kafka1"
+    proven = replace(step("kafka1"), good="old", runs="old")
+    unproven = replace(proven, runs="bad")
+    assert way in said(gates.before(CLUSTER, alone, unproven))
+    assert way not in said(gates.before(CLUSTER, alone, proven))
+    assert way not in said(gates.before(CLUSTER, replace(alone, brokers={}), unproven))
+    assert gates.before(CLUSTER, seen("healthy"), unproven) == []
+
+
 def test_a_broker_that_lacks_another_keeps_all_from_a_restart() -> None:
     healthy = seen("healthy")
     alone = {n: at for n, at in healthy.brokers["kafka2"].brokers.items() if n != 3}
