@@ -147,14 +147,15 @@ def unfollowed(topics: TopicsSeen, host: Host) -> list[Finding]:
     """Return a finding if the broker leads partitions without a follower in sync. It names the way
     out for a broker whose new set keeps its followers away, so that its gate never opens.
     """
-    every = [p for topic in topics.topics.values() for p in topic.partitions]
-    alone = sum(p.isr == (host.broker_id,) != p.replicas for p in every)
-    shown = f"none on {alone} partitions, and it was never healthy with its settings"
+    alone = health.partitions(topics, lambda _, p: p.isr == (host.broker_id,) != p.replicas)
+    if not alone:
+        return []
+    shown = f"none on {places(alone)}, and it was never healthy with its settings"
     where = (
-        f"if they keep its followers away: systemctl stop kafka.service on {host.name}, "
-        "which takes those partitions offline, then standfastctl roll"
+        "if those keep its followers away: deploy a corrected inventory, systemctl stop "
+        f"kafka.service on {host.name}, which takes these partitions offline, and roll"
     )
-    return [Finding(f"broker {host.broker_id}", "followers in sync", shown, where)] if alone else []
+    return [Finding(f"broker {host.broker_id}", "followers in sync", shown, where)]
 
 
 def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> list[Finding]:

@@ -189,7 +189,7 @@ def test_a_broker_that_nobody_follows_on_an_unproven_set_is_told_the_way_out() -
     alone, way = with_partition((1,)), "systemctl stop kafka.service on kafka1"
     proven = replace(step("kafka1"), good="old", runs="old")
     unproven = replace(proven, runs="bad")
-    assert way in said(gates.before(CLUSTER, alone, unproven))
+    assert f"deploy a corrected inventory, {way}" in said(gates.before(CLUSTER, alone, unproven))
     assert way not in said(gates.before(CLUSTER, alone, proven))
     assert way not in said(gates.before(CLUSTER, replace(alone, brokers={}), unproven))
     assert gates.before(CLUSTER, seen("healthy"), unproven) == []
