@@ -17,6 +17,7 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll import commands
 from standfastctl.drills import hosts
 from standfastctl.drills.deploys import deploy
@@ -26,6 +27,7 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
+from standfastctl.tasks.roll.dynamic import elect_preferred
 from tests.lab.conftest import Figure, inventory_with, made_live, of_voters, processes
 from tests.lab.test_deploy import links
 
@@ -40,6 +42,10 @@ NO_VOTER_STARTS = {
 }
 # It starts, and hardly anybody can connect to it.
 NEVER_REJOINS = {"max.connections.per.ip": "1"}
+STAGED_GOES_LIVE = (  # without a roll
+    "sh -c 'cd /etc/standfast/kafka && ln -sfn $(readlink staged) current && "
+    "systemctl daemon-reload && systemctl restart --no-block kafka'"
+)
 
 pytestmark = pytest.mark.usefixtures("deployed")
 
@@ -246,15 +252,20 @@ def test_what_kafka_takes_while_it_runs_is_applied_without_a_restart(
     assert ask.overrides(cluster, number) == {"settings": {}}
 
 
+def _without_followers(cluster: Cluster) -> dict[str, str]:
+    """The settings with which the first broker refuses the other hosts."""
+    _, *others = cluster.hosts.values()
+    return {"max.connections.per.ip.overrides": ",".join(f"{h.address}:0" for h in others)}
+
+
 @pytest.mark.drill
 @pytest.mark.parametrize("shut_out", ["all", "followers"])
 def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure, shut_out: str
 ) -> None:
     """On KRaft one that shuts out only its followers gets in sync, leads, and answers the roll."""
-    first, *others = cluster.hosts.values()
-    refused = {"max.connections.per.ip.overrides": ",".join(f"{h.address}:0" for h in others)}
-    settings = NEVER_REJOINS if shut_out == "all" else refused
+    first, *_ = cluster.hosts.values()
+    settings = NEVER_REJOINS if shut_out == "all" else _without_followers(cluster)
     risks = cluster.risks | {f"kafka.settings.{name}": "a drill needs it" for name in NEVER_REJOINS}
     accepted = [{"setting": setting, "reason": reason} for setting, reason in risks.items()]
     more = {"accept_risk": accepted} if shut_out == "all" else {}
@@ -269,6 +280,34 @@ def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
         figure(f"a broker that shuts out {shut_out}: stopped and put back", done.seconds)
         staged(cluster.path)
     assert "nothing to roll" in went_well(roll(cluster.path)).text
+
+
+@pytest.mark.drill
+@pytest.mark.metadata("kraft")
+def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_back(
+    cluster: Cluster, own: None, tmp_path: Path
+) -> None:
+    """The operator stops it, as the gate advises, and rolls without correcting the inventory."""
+    first, *_ = cluster.hosts.values()
+    bad = inventory_with(cluster, tmp_path, kafka__settings=_without_followers(cluster))
+
+    def alone() -> bool:
+        seen = snapshot(ask.everything(cluster, {}, ["topics"])).topics
+        elect_preferred(cluster, seen)
+        canary = seen.topics.get(cluster.canary.name)
+        return bool(canary) and any(p.isr == (first.broker_id,) for p in canary.partitions)
+
+    with flowing(cluster, "roll-stopped", LITTLE):
+        staged(bad)
+        was = links(cluster)
+        connect.run(cluster, first.name, STAGED_GOES_LIVE)
+        wait_until(alone, LONG, "its followers to fall out of sync", every=2)
+        connect.run(cluster, first.name, "systemctl stop kafka.service", seconds=LONG)
+        done = roll(bad, "--wait", "45", "--only", first.name)
+        assert "put back, and is healthy" in done.text, done.text
+        assert "a canary's acknowledgement" in done.text, done.text
+        assert live(links(cluster), "kafka") == live(was, "kafka")
+        staged(cluster.path)
 
 
 @pytest.mark.drill
@@ -323,12 +362,7 @@ def test_a_roll_whose_purpose_is_to_cure_a_broken_host_takes_it_first(
     broken = list(cluster.hosts)[-1]
     with flowing(cluster, "roll-cure", LITTLE):
         staged(bad)
-        connect.run(
-            cluster,
-            broken,
-            "sh -c 'cd /etc/standfast/kafka && ln -sfn $(readlink staged) current && "
-            "systemctl daemon-reload && systemctl restart --no-block kafka'",
-        )
+        connect.run(cluster, broken, STAGED_GOES_LIVE)
         wait_until(
             lambda: unit(cluster, broken, "kafka.service").restarts > 0,
             LONG,

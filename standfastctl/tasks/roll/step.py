@@ -181,7 +181,7 @@ class Stepper:
             rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
             if first is None and machine and not gates.runs(machine, step) and _readable(seen):
                 first = seen
-            if step.service == "kafka" and not (row or own or step.down):
+            if step.service == "kafka" and not (row or own):
                 own = unacknowledged(self.cluster, seen, step.host)
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
             row = row + 1 if not own and not rest and restarts in ("", now) else 0

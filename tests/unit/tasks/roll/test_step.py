@@ -104,13 +104,9 @@ def test_a_broker_that_acknowledges_no_write_is_not_well(monkeypatch, canaries, 
     assert stop.findings[0] == LOST
 
 
-def test_a_broker_that_was_down_needs_no_write(monkeypatch, canaries):
-    """The others may be down still, and then no write is acknowledged."""
+def test_a_broker_that_was_down_must_acknowledge_a_write_too(monkeypatch, canaries):
     canaries.append([LOST])
-    monkeypatch.setattr(golive, "EVERY", 0.0)
-    monkeypatch.setattr(Stepper, "look_at", lambda *_: captured.seen("healthy"))
-    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(replace(DONE, down=True))
-    assert canaries == [[LOST]]
+    assert settled(monkeypatch, replace(DONE, down=True)).findings == [LOST]
 
 
 def test_a_process_that_crashed_must_outlast_the_probes_patience(monkeypatch):
