@@ -131,10 +131,14 @@ test-long: dist lab-up ## what `make test` leaves out, on the lab of INVENTORY: 
 	@$(RESUME) $(DRILL) $(LONG_SERVERS)
 	@$(RESUME) $(DRILL) $(call long_lab,$(INVENTORY))
 
+# A mode's lab, and the labs for the drills that it skips.
+report_lab = export INVENTORY=$(1); report --long-others '$(2:%=inventory/lab-%.yml)' $(call long_lab,$(1))
+
 test-long-report: .venv/.whole ## which of those passed on this commit, in each mode? needs no lab
 	@report() { $(LONG) -qq --long-report "$$@" || missing=1; }; missing=0; \
 	  report $(LONG_UNIT); report $(LONG_SERVERS); \
-	  $(foreach one,$(sort inventory/lab.yml inventory/lab-kraft.yml $(INVENTORY)),export INVENTORY=$(one); report $(call long_lab,$(one));) \
+	  $(call report_lab,inventory/lab.yml,four five voters); \
+	  $(call report_lab,inventory/lab-kraft.yml,kraft-full kraft-four); \
 	  exit $$missing
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?

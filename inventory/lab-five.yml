@@ -1,6 +1,5 @@
 # A lab of five brokers, each with a voter: with three copies of each record any two machines may die.
-#   INVENTORY=inventory/lab-five.yml make lab-up deploy
-#   INVENTORY=inventory/lab-five.yml .venv/bin/pytest tests/drills/test_five_brokers.py
+#   INVENTORY=inventory/lab-five.yml make test-long ONLY=test_five_brokers   (take the other lab down before)
 name: lab-five
 lab: five
 

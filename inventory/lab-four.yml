@@ -1,6 +1,5 @@
 # A lab in which a fourth broker joins three, and goes again:
-#   INVENTORY=inventory/lab-four.yml .venv/bin/python -m lab up         (take the other lab down before)
-#   INVENTORY=inventory/lab-four.yml .venv/bin/pytest -m drill tests/drills/test_reassign.py
+#   INVENTORY=inventory/lab-four.yml make test-long ONLY=test_reassign   (take the other lab down before)
 name: lab-four
 lab: spread
 

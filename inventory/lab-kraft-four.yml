@@ -1,6 +1,5 @@
 # A lab on KRaft in which a fourth broker joins three, and goes again:
-#   INVENTORY=inventory/lab-kraft-four.yml make lab-up   (take the other lab down before)
-#   INVENTORY=inventory/lab-kraft-four.yml .venv/bin/pytest -m drill tests/drills/test_reassign.py
+#   INVENTORY=inventory/lab-kraft-four.yml make test-long ONLY=test_reassign   (take the other lab down before)
 name: lab-kraft-four
 lab: kraftfour
 metadata: kraft

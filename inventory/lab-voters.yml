@@ -1,6 +1,5 @@
 # A lab whose voters change: from three to five, one to another machine, and back to three.
-#   INVENTORY=inventory/lab-voters.yml .venv/bin/python -m lab up
-#   INVENTORY=inventory/lab-voters.yml .venv/bin/pytest tests/drills/test_voters.py
+#   INVENTORY=inventory/lab-voters.yml make test-long ONLY=test_voters.py   (take the other lab down before)
 name: lab-voters
 lab: voters
 

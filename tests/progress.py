@@ -20,6 +20,8 @@ import pytest
 
 from tests.conftest import required_mode
 
+NOT_RUN = {"outcome": "not run", "run": "", "why": ""}
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("long", "make test-long").addoption
@@ -28,6 +30,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--long-until", type=float, default="inf", help="begin no drill after this Unix time")
     add("--long-again", action="store_true", help="also run what has passed")
     add("--long-report", action="store_true", help="run nothing; exit with 1 if a drill is missing")
+    add("--long-others", default="", help="in the report, the modes that run what this one skips")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -53,20 +56,30 @@ class Progress:
         self.firsts: set[pytest.Item] = set()
         self.reports: dict[str, list[pytest.TestReport]] = defaultdict(list)
         self.out_of_time, self.exit = False, 0
-        self.latest: dict[str, dict] = {}
+        self.latest: dict[tuple[str, str], dict] = {}  # by mode and test
         if self.file.exists() and not self.commit.endswith("+"):
             for line in self.file.read_text().splitlines():
                 with suppress(json.JSONDecodeError):  # torn by a crash
                     row = json.loads(line)
-                    if (row["commit"], row["mode"]) == (self.commit, self.option.long_mode):
-                        self.latest[row["test"]] = row
+                    if row["commit"] == self.commit:
+                        self.latest[row["mode"], row["test"]] = row
 
-    def states(self, drill: list[pytest.Item]) -> list[str]:
+    def states(self, drill: list[pytest.Item], mode: str) -> list[str]:
         """Each test's latest outcome. Passes count only if one run completed the drill."""
-        rows = [self.latest.get(item.nodeid, {"outcome": "not run", "run": ""}) for item in drill]
+        rows = [self.latest.get((mode, item.nodeid), NOT_RUN) for item in drill]
         states = [row["outcome"] for row in rows]
         if "failed" in states or len({row["run"] for row in rows}) > 1:
             return ["unfinished" if state == "passed" else state for state in states]
+        return states
+
+    def reported(self, drill: list[pytest.Item]) -> list[str]:
+        """The outcomes in this mode; for a test that it skipped, that of a mode that ran it."""
+        states = self.states(drill, self.option.long_mode)
+        for mode in self.option.long_others.split():
+            states = [
+                there if here == "skipped" and there != "not run" else here
+                for here, there in zip(states, self.states(drill, mode), strict=True)
+            ]
         return states
 
     @pytest.hookimpl(trylast=True)  # after -m
@@ -83,7 +96,8 @@ class Progress:
         words, keep = self.option.long_only.split() or [""], set()
         for drill in self.drills.values():
             chosen = any(word in item.nodeid for word in words for item in drill)
-            if chosen and (self.option.long_again or "passed" not in self.states(drill)):
+            passed = "passed" in self.states(drill, self.option.long_mode)
+            if chosen and (self.option.long_again or not passed):
                 keep.update(drill)
                 self.firsts.add(drill[0])
         config.hook.pytest_deselected(items=[item for item in items if item not in keep])
@@ -95,15 +109,15 @@ class Progress:
             return
         count, say = defaultdict(int), session.config.get_terminal_writer().line
         for drill in self.drills.values():
-            for item, state in zip(drill, self.states(drill), strict=True):
+            for item, state in zip(drill, self.reported(drill), strict=True):
                 count[state] += 1
                 if state != "passed":
-                    why = self.latest.get(item.nodeid, {}).get("why", "")
+                    why = self.latest.get((self.option.long_mode, item.nodeid), NOT_RUN)["why"]
                     say(f"{state:10} {item.nodeid} {why}".rstrip())
         total, passed = sum(count.values()), count.pop("passed", 0)
         rest = "".join(f", {number} {state}" for state, number in count.items())
         say(f"{self.option.long_mode} at {self.commit}: {passed} of {total} passed{rest}")
-        self.exit = int(not total or bool(count.keys() - {"skipped"}))
+        self.exit = int(not total or passed < total)
         session.items.clear()
 
     @pytest.hookimpl(tryfirst=True)

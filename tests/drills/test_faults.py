@@ -285,7 +285,7 @@ def test_a_sink_that_is_down_is_waited_for(cluster: Cluster, stream: Stream) -> 
         if cluster.sinks[c.sink].kind == "postgresql" and cluster.databases
     ]
     if not found:
-        pytest.skip("this inventory has no PostgreSQL of its own")
+        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
     collector, database = found[0], next(iter(cluster.databases))
     name = f"consumer-{collector}.service"
     before = everywhere(cluster.hosts, lambda host: unit(cluster, host, name))

@@ -33,7 +33,7 @@ def ground(
 ) -> Iterator[Ground]:
     """As the others', and the cluster is asked how it is while two machines are dead."""
     if len(cluster.hosts) != BROKERS:
-        pytest.skip("needs five brokers: make five")
+        pytest.skip("needs INVENTORY=inventory/lab-five.yml")
 
     def asked(entry: Entry) -> None:
         said(entry)

@@ -235,7 +235,7 @@ def test_what_was_spooled_with_all_hosts_down_is_in_every_sink_and_the_control_l
     last_step: LastStep | None,
 ) -> None:
     if not last_step:
-        pytest.skip("the inventory has no producer")
+        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
     outcome = last_step.outcome()
     print(f"{outcome.spooled}; the control lost {judge.lost(outcome.control)}")
     assert outcome.problems() == []

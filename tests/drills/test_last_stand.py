@@ -183,7 +183,7 @@ def test_the_others_come_back_one_at_a_time_and_the_last_ends_it(
 
 def test_prometheus_has_fired_its_rules(cluster: Cluster, stream: Stream) -> None:
     if not cluster.monitors:
-        pytest.skip("this lab has no monitor")
+        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
     since = min(min(times) for times in stream.history.at.values()) / 1000
     assert monitor.fired(cluster, since).keys() >= {"ensemble", "last-stand"}
 

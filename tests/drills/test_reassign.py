@@ -1,7 +1,6 @@
 """A fourth broker joins three under load, and goes again: no record is lost, no byte moved in vain.
 
-INVENTORY=inventory/lab-four.yml .venv/bin/python -m lab up
-INVENTORY=inventory/lab-four.yml .venv/bin/pytest -m drill tests/drills/test_reassign.py
+INVENTORY=inventory/lab-four.yml make test-long ONLY=test_reassign
 
 lab-kraft-four.yml is the same on KRaft.
 """

@@ -114,7 +114,7 @@ class Producers:
 def host(ground):
     """The producer's machine, without a spool at SPOOL before and after."""
     if not (name := producer_of(ground.cluster, ground.stream.topic)):
-        pytest.skip("the inventory has no producer")
+        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
     ground.run(name, f"rm -rf {SPOOL}")
     yield name
     ground.boot([name])

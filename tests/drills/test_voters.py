@@ -1,7 +1,6 @@
 """Three voters become five, one of them moves to another machine, and three are left, under load.
 
-INVENTORY=inventory/lab-voters.yml .venv/bin/python -m lab up
-INVENTORY=inventory/lab-voters.yml .venv/bin/pytest -m drill tests/drills/test_voters.py
+INVENTORY=inventory/lab-voters.yml make test-long ONLY=test_voters.py
 """
 
 from __future__ import annotations

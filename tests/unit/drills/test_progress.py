@@ -21,8 +21,10 @@ def cleanup():
 def test_a(cleanup):
     if os.environ["BREAK"] == "tree":
         open("untracked", "w").close()
-def test_skipped():
-    pytest.skip("needs five brokers")
+def test_skipped(request):
+    if request.config.option.long_mode != "five":
+        pytest.skip("needs five brokers")
+    assert os.environ["BREAK"] != "five"
 """
 ORDERED = """
 import os, pytest
@@ -73,11 +75,26 @@ def test_a_pass_counts_for_its_commit_and_mode_only(run, capsys):
     assert run() == (0, ALL)
     assert run() == (0, ["skipped"])
     assert run("--long-only", "test_2") == (0, [])
-    assert run("--long-report") == (0, [])
-    assert "4 of 5 passed, 1 skipped" in capsys.readouterr().out
     assert run("--long-report", mode="kraft") == (1, [])
+    assert "0 of 5 passed, 5 not run" in capsys.readouterr().out
     git("commit", "--allow-empty", "-m", "two")
     assert run() == (0, ALL)
+
+
+def test_a_skipped_drill_is_missing_until_it_passes_on_a_lab_that_runs_it(run, capsys):
+    def report(others="four five"):
+        capsys.readouterr()
+        code, _ = run("--long-report", "--long-others", others)
+        return code, capsys.readouterr().out.split(" of 5 passed")[1].splitlines()[0]
+
+    run()
+    run(mode="four", breaks="last")
+    assert report() == (1, ", 1 skipped")
+    run("--long-only", "test_skipped", mode="five", breaks="five")
+    assert report() == (1, ", 1 failed")
+    run("--long-only", "test_skipped", mode="five")
+    assert report() == (0, "")
+    assert report(others="four") == (1, ", 1 skipped")
 
 
 def test_a_later_failure_counts_and_repeats_an_ordered_file_as_a_whole(run, capsys):
@@ -88,12 +105,13 @@ def test_a_later_failure_counts_and_repeats_an_ordered_file_as_a_whole(run, caps
     assert run("--long-only", "test_last") == (0, ["first", "last"])
 
 
-def test_an_interrupted_file_is_repeated_and_a_torn_line_is_ignored(run):
+def test_an_interrupted_file_is_repeated_and_a_torn_line_is_ignored(run, capsys):
     assert run(breaks="interrupt") == (2, ["a", "skipped", "first"])
     with Path("build/test-long.jsonl").open("a") as file:
         file.write('\n{"test": "te')
     assert run("--long-only", "test_2 test_3") == (0, ["first", "last", "z"])
-    assert run("--long-report") == (0, [])
+    run("--long-report")
+    assert "4 of 5 passed, 1 skipped" in capsys.readouterr().out
 
 
 def test_a_failed_teardown_is_a_failure(run):
@@ -106,9 +124,10 @@ def test_a_drill_that_has_begun_is_finished_when_the_time_is_up(run):
     assert run() == (0, ["skipped", "z"])
 
 
-def test_a_changed_tree_proves_nothing(run):
+def test_a_changed_tree_proves_nothing(run, capsys):
     assert run(breaks="tree") == (0, ALL)
     assert run() == (0, ALL)
     assert run("--long-report") == (1, [])
+    assert "0 of 5 passed" in capsys.readouterr().out
     Path("untracked").unlink()
     assert run() == (0, ALL)
