@@ -108,6 +108,11 @@ def election(
         for host, copy in found.copies.items()
         if not copy.fault or (copy.end and host in held)
     }
+    if not used and set(found.replicas) <= set(gone):
+        return (
+            "every replica was destroyed, with all its records. It can begin empty: "
+            f"standfastctl replace {','.join(gone)} --discard"
+        )
     if not used:
         return f"no copy can be used: {_why(found)}; switch on whoever holds one"
     known_to_be = {*found.isr, *found.copies, *gone}

@@ -173,7 +173,8 @@ def _copies(
     def ask(host: str) -> dict[str, Copy]:
         return tasks.read_from(cluster, host, tool(line), read, READ)
 
-    return tasks.split(connect.each(cluster.hosts, ask))
+    copies, silent = tasks.split(connect.each(cluster.hosts, ask))
+    return copies, {host: why.removeprefix(f"{host}: ") for host, why in silent.items()}
 
 
 def _read(cluster: Cluster) -> dict[str, dict[tuple[str, int], int]]:

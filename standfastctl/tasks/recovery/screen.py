@@ -6,13 +6,15 @@ from collections.abc import Iterable
 
 from rich.console import Console
 from rich.table import Table
+from rich.text import Text
 
 from standfastctl.cluster.recovery.partitions import Stranded
 from standfastctl.cluster.words import listed
 
 
 def show(console: Console, found: Iterable[Stranded]) -> None:
-    """Print a table of every replica of every stranded partition."""
+    """Print a table of every replica of every stranded partition, and why hosts are silent."""
+    silent = {}
     table = Table(box=None, pad_edge=False, header_style="bold")
     for name in ("partition", "host", "in sync", "last epoch", "end offset", "acknowledged to"):
         table.add_column(name, justify="left" if name in ("partition", "host") else "right")
@@ -22,12 +24,14 @@ def show(console: Console, found: Iterable[Stranded]) -> None:
             copy = one.copies.get(host)
             sync = "yes" if host in one.isr else "no"
             if copy is None:
-                why = one.silent.get(host, "was not asked")
-                table.add_row(one.name, host, sync, "?", "?", "?", why)
+                silent[host] = one.silent.get(host, "was not asked")
+                table.add_row(one.name, host, sync, "?", "?", "?")
                 continue
             known = (str(copy.epoch), f"{copy.end:,}") if copy.end or not copy.fault else ("?", "?")
             table.add_row(one.name, host, sync, *known, f"{copy.high:,}", copy.fault)
     console.print(table)
+    for host, why in silent.items():
+        console.print(Text(f"{host}: {why}"))
 
 
 def last_chance(console: Console, found: Iterable[Stranded]) -> None:

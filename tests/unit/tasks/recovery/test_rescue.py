@@ -99,6 +99,12 @@ def test_another_host_that_is_destroyed_as_well_is_not_waited_for() -> None:
     assert isinstance(election(found, ["kafka3"]), Election)
 
 
+def test_nobody_is_to_be_switched_on_where_every_replica_is_destroyed() -> None:
+    found = stranded(replicas=HOSTS[:2], copies={}, silent=dict.fromkeys(HOSTS[:2], AWAY))
+    assert election(found, ["kafka1"]).endswith("switch on whoever holds one")
+    assert election(found, HOSTS[:2]).endswith("standfastctl replace kafka1,kafka2 --discard")
+
+
 def test_a_host_that_answers_is_not_destroyed(
     cluster: Cluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -263,10 +269,17 @@ def test_every_copy_is_shown() -> None:
     title, *lines = [line.split() for line in out.getvalue().splitlines()]
     assert " ".join(title) == "partition host in sync last epoch end offset acknowledged to"
     assert lines == [
-        ["trades/3", "kafka1", "yes", "?", "?", "?", *AWAY.split()],
+        ["trades/3", "kafka1", "yes", "?", "?", "?"],
         ["trades/3", "kafka2", "no", "14", "9,346", "9,340"],
         ["trades/3", "kafka3", "no", "?", "?", "9,120", *TORN.split()],
+        ["kafka1:", *AWAY.split()],
     ]
+
+
+def test_why_a_host_is_silent_is_said_once_for_all_partitions() -> None:
+    out = io.StringIO()
+    show(Console(file=out, width=120), BOTH)
+    assert out.getvalue().count(AWAY) == 1
 
 
 def test_one_that_gave_no_answer_at_all_is_shown_as_not_asked() -> None:
@@ -339,7 +352,7 @@ def test_a_host_that_answers_nonsense_was_not_asked(
     copies, silent = rescue._copies(cluster, ["trades-3"])
     assert copies["kafka2"] == {"trades-3": Copy(14, 7, 6)}
     assert set(copies) == {"kafka2", "kafka3"}
-    assert silent["kafka1"].startswith("kafka1: an answer that makes no sense")
+    assert silent["kafka1"].startswith("an answer that makes no sense")
 
 
 @pytest.mark.parametrize(
