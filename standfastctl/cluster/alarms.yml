@@ -167,10 +167,10 @@ damaged-TOPIC:
   by: collector
   do: "[check that broker's whole log](operations.md#check-every-segment)"
 conflict-TOPIC:
-  means: a record arrived again with different content; both versions are kept
+  means: a record arrived with other content than the sink has for its offset, or for its feed's number; both are kept
   after: at once
   by: collector
-  do: look in the sink's table `conflicts`, and decide which is right
+  do: the second record at an offset is in the sink's table `conflicts`, and not in `events`. After a rescue both are real records, so have the application read it there or send it again
 anew-TOPIC:
   means: a topic was deleted and created again
   after: 5 s at most

@@ -20,6 +20,7 @@ from tests.drills.own_topic import fill, topic
 
 SEED = int(os.environ.get("SEED", "1"))
 STATES = 20
+UNANSWERED = 100  # records of a partition that a sink may hold beyond the last acknowledgement
 
 
 @pytest.fixture
@@ -87,7 +88,7 @@ def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
 
 
 @pytest.mark.drill
-def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it):
+def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_path):
     stale, *destroyed = it.cluster.hosts
     with topic(it.cluster, "gone", [2, 3]) as name:
         fill(it.cluster, name, 1, 10**5)
@@ -98,6 +99,25 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it):
         said = " ".join(advised(it, *destroyed).statements)
     assert "only destroyed disks were in sync for" in said
     assert f"every replica of {name} 0 was destroyed" in said
+    # The log gives the lost offsets out again. Use them all up, or the next drill would meet them.
+    it.stream.refresh()
+    old = it.stream.history.ends()
+    with Stream(it.cluster, tmp_path / "anew", rate=500, name="anew") as stream:
+
+        def past():
+            stream.refresh()
+            new = stream.history.ends()
+            return all(new.get(number, 0) > end + UNANSWERED for number, end in old.items())
+
+        stream.start()
+        wait_until(past, LONG, "the log to be longer than before the loss")
+        assert stream.stop(), "the feed did not have everything acknowledged"
+        stream.caught_up()
+        result = stream.result(seconds=0)
+    print(result.problems())
+    assert not result.unasked
+    for sink in result.sinks.values():  # what is not in `events` is in `conflicts`
+        assert (len(sink.verdict.missing), sink.verdict.twice) == (sink.conflicts, 0)
 
 
 @pytest.mark.drill
