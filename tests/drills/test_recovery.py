@@ -94,6 +94,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         fill(it.cluster, name, 1, 10**5)
         it.kill(stale)
         it.flows()
+        it.stream.caught_up()  # the sinks hold records that the log will lose
         it.kill(*destroyed)
         it.stream.kill()
         said = " ".join(advised(it, *destroyed).statements)
@@ -118,6 +119,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
     assert not result.unasked
     for sink in result.sinks.values():  # what is not in `events` is in `conflicts`
         assert (len(sink.verdict.missing), sink.verdict.twice) == (sink.conflicts, 0)
+        assert sink.conflicts or sink.kind == "sqlite"  # its files went with the destroyed disks
 
 
 @pytest.mark.drill
