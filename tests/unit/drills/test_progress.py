@@ -110,7 +110,7 @@ def test_an_interrupted_file_is_repeated_and_a_torn_line_is_ignored(run, capsys)
     with Path("build/test-long.jsonl").open("a") as file:
         file.write('\n{"test": "te')
     assert run("--long-only", "test_2 test_3") == (0, ["first", "last", "z"])
-    run("--long-report")
+    assert run("--long-report") == (1, [])
     assert "4 of 5 passed, 1 skipped" in capsys.readouterr().out
 
 
