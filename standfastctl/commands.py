@@ -648,6 +648,7 @@ def migrate(
         "into": "replay the time range of --topic into a file, or into topic:NAME",
         "dead_letters": "retry the records that a sink refused, once the cause is fixed",
         "rate": "limit, in records per second",
+        "changed": "also copy records whose offset holds another content, as after a rescue",
     },
     {0: "nothing is missing any more", 1: "records are still missing, or a host did not answer"},
 )
@@ -662,6 +663,7 @@ def refill(
     rate: float = 0.0,
     yes: bool = False,
     without: str = "",
+    changed: bool = False,
 ) -> int:
     """Copy missing records from Kafka into the sinks.
 
@@ -670,10 +672,13 @@ def refill(
     from standfastctl.tasks.audit import refill, replay
 
     if dead_letters:
-        return refill.dead_letters(collector, topic, bool(since or until or into), rate, yes)
+        more = bool(since or until or into or changed)
+        return refill.dead_letters(collector, topic, more, rate, yes)
     if into is not None:
+        if changed:
+            die("refill: --changed fills the sinks, and --into does not: omit one", code=2)
         return replay.main(topic, since, until, into, rate, yes, collector)
-    return refill.main(collector, topic, since, until, rate, yes)
+    return refill.main(collector, topic, since, until, rate, yes, changed)
 
 
 @command(

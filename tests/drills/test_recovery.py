@@ -115,11 +115,17 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         assert stream.stop(), "the feed did not have everything acknowledged"
         stream.caught_up()
         result = stream.result(seconds=0)
+        for words in (["refill", "--changed", "--yes"], ["audit"]):
+            done = fab(it.cluster.path, *words)
+            print(done.text)
+            assert done.code == 0
+        refilled = stream.result(seconds=0)
     print(result.problems())
     assert not result.unasked
     for sink in result.sinks.values():  # what is not in `events` is in `conflicts`
         assert (len(sink.verdict.missing), sink.verdict.twice) == (sink.conflicts, 0)
         assert sink.conflicts or sink.kind == "sqlite"  # its files went with the destroyed disks
+    assert all(sink.verdict.good for sink in refilled.sinks.values())
 
 
 @pytest.mark.drill

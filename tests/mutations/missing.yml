@@ -28,6 +28,9 @@ consumers/standfast/audit/audit.py:
     - why: A record with another content than in the log is told.
       text: same = bytes(row[1]) == digest()
       becomes: same = True
+    - why: A row beside a changed one counts only with the log's content.
+      text: if (r.offset, r.sha256) in held
+      becomes: if held
     - why: An open transaction keeps records from all readers, and is told.
       text: if stable != end or stable >= high
       becomes: if True
@@ -55,8 +58,11 @@ consumers/standfast/audit/refill.py:
       text: if unfit(record, self._config.max_record_bytes, self._config.format) is None
       becomes: if True
     - why: Exactly the missing records are brought, not what lies between them.
-      text: if record.offset in offsets
+      text: if r.offset in offsets
       becomes: if True
+    - why: A second record at an offset gets a key of its own, or it stays out of `events`.
+      text: beside(record) for record in written.conflicts
+      becomes: record for record in written.conflicts
     - why: What the log has no more is told.
       text: return offsets - there
       becomes: return Ranges()

@@ -14,10 +14,12 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients
+from standfast.audit.refill import batches, beside, logged
 from standfast.collect.config import Config, load, reader
 from standfast.collect.topic_ids import topic_id
 from standfast.errors import Failure
@@ -198,6 +200,7 @@ def _partition(
     log = Stretch(consumer, topic.name, number, span.start, span.end)
     records = ((m.offset() or 0, lambda m=m: record_of(m, topic.id).sha256) for m in log)
     part = merge(records, sink.rows(ROWS, bounds))
+    both = _kept_beside(consumer, sink, (topic.id, topic.name, number), part.changed)
     from_the_first = span.start <= span.first
     kinds, cut = letters(sink, (topic.id, number, 0 if from_the_first else span.start, end))
     # Look for deleted records only if the topic is not compacted and is read from its start.
@@ -223,13 +226,27 @@ def _partition(
         "end": span.end,
         "committed": span.committed,
         "log": part.log.pairs(),
-        "stored": part.stored.pairs(),
-        "changed": part.changed.pairs(),
+        "stored": (part.stored | both).pairs(),
+        "changed": (part.changed - both).pairs(),
         "stray": stray.pairs(),
         "dead": {kind: offsets.pairs() for kind, offsets in kinds.items()},
         "cut": cut.pairs(),
         "complaint": log.complaint,
     }
+
+
+def _kept_beside(
+    consumer: Consumer, sink: Sink, place: tuple[str, str, int], changed: Ranges
+) -> Ranges:
+    """Return the `changed` offsets whose record in the log a refill has stored beside the other."""
+    found = Ranges()
+    records = map(beside, logged(consumer, place, changed))
+    for second_id, of_epoch in groupby(records, lambda record: record.topic_id):
+        for batch in batches(of_epoch):
+            bounds = (second_id, place[2], batch[0].offset, batch[-1].offset + 1)
+            held = {(offset, bytes(digest)) for offset, digest in sink.rows(ROWS, bounds)}
+            found |= Ranges.of(r.offset for r in batch if (r.offset, r.sha256) in held)
+    return found
 
 
 def letters(sink: Sink, bounds: tuple[str, int, int, int]) -> tuple[dict[str, Ranges], Ranges]:

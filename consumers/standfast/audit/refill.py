@@ -6,9 +6,10 @@ Each batch is one transaction, and what the sink holds already is left out: a se
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from confluent_kafka import Consumer
 
     from standfast.sinks.base import Sink
+    from standfast.sinks.judging import Written
 
 
 BATCH = 5000  # records in one transaction
@@ -43,10 +45,13 @@ class Done:
     unfit: dict[str, Gather] = field(default_factory=dict)
 
 
-def refill(config: Config, wanted: Wanted, rate: float = 0.0) -> Done:
-    """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away."""
+def refill(config: Config, wanted: Wanted, rate: float = 0.0, changed: bool = False) -> Done:
+    """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away.
+
+    With `changed`, a record whose offset holds another content is stored `beside` that.
+    """
     sink = config.open_sink()
-    into = Into(config, sink, rate)
+    into = Into(config, sink, rate, partial(_keep_both, sink) if changed else sink.write)
     with log_of(config) as consumer, closing(sink):
         for topic, partitions in wanted.items():
             its_id = topic_id(config.bootstrap, topic)
@@ -54,6 +59,19 @@ def refill(config: Config, wanted: Wanted, rate: float = 0.0) -> Done:
                 if gone := from_log(consumer, into, (its_id, topic, number), offsets):
                     into.done.gone[f"{topic}/{number}"] = gone
     return into.done
+
+
+def beside(record: Record) -> Record:
+    """Return the record under its second key. A log gives a lost offset out again only in a new
+    leader epoch, so the epoch in the topic id tells the two records apart.
+    """
+    return replace(record, topic_id=f"{record.topic_id}~{record.epoch}")
+
+
+def _keep_both(sink: Sink, batch: Sequence[Record]) -> Written:
+    written = sink.write(batch)
+    second = sink.write([beside(record) for record in written.conflicts])
+    return replace(second, new=written.new + second.new, seen=written.seen + second.seen)
 
 
 @contextmanager
@@ -75,11 +93,12 @@ def log_of(config: Config) -> Iterator[Consumer]:
 class Into:
     """Takes records to a sink, no faster than `rate`, and counts what becomes of them."""
 
-    def __init__(self, config: Config, sink: Sink, rate: float, back: bool = False) -> None:
-        """`rate`: records a second, 0 for no limit. `back`: the records are dead letters."""
+    def __init__(
+        self, config: Config, sink: Sink, rate: float, write: Callable[[Sequence[Record]], Written]
+    ) -> None:
+        """`rate`: records a second, 0 for no limit. `write` stores a batch, as Sink.write does."""
         self.done = Done()
-        self._config, self._sink, self._rate = config, sink, rate
-        self._write = sink.revive if back else sink.write
+        self._config, self._sink, self._rate, self._write = config, sink, rate, write
         self._taken, self._began = 0, time.monotonic()
 
     def take(self, batch: Sequence[Record]) -> None:
@@ -137,16 +156,16 @@ def from_log(
     offsets that the log does not have.
     """
     there = Ranges()
-    wanted = (
-        record
-        for stretch in stretches(offsets)
-        for record in _records(consumer, place, stretch)
-        if record.offset in offsets
-    )
-    for batch in batches(wanted):
+    for batch in batches(logged(consumer, place, offsets)):
         into.take(batch)
         there |= Ranges.of(record.offset for record in batch)
     return offsets - there
+
+
+def logged(consumer: Consumer, place: tuple[str, str, int], offsets: Ranges) -> Iterator[Record]:
+    """Yield the log's records at these offsets of a partition (topic id, topic, number)."""
+    for stretch in stretches(offsets):
+        yield from (r for r in _records(consumer, place, stretch) if r.offset in offsets)
 
 
 def batches(records: Iterable[Record]) -> Iterator[list[Record]]:

@@ -46,7 +46,7 @@ def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
     Raises Failure where the brokers or the sink do not answer.
     """
     sink = config.open_sink()
-    into = Into(config, sink, rate, back=True)
+    into = Into(config, sink, rate, sink.revive)
     with log_of(config) as consumer, closing(sink):
         ids: dict[str, str] = {}
         deleted: dict[Place, Ranges] = {}

@@ -33,6 +33,7 @@ class Partition:
     `missing`: in the log, below the group's position, and in no sink and no dead letter.
     `waiting`: the same, at or above the group's position.
     `changed`: a sink holds another content. `stray`: a sink holds what the log does not.
+    `displaced`: changed, and no sink holds the log's content.
     `several`: two hosts hold it, as after a takeover.
     `gone`: the log deleted it, and it lies above the highest older offset that a sink holds. It is
     empty where no sink holds anything so old.
@@ -56,6 +57,7 @@ class Partition:
     reasons: Mapping[str, Ranges] = field(default_factory=dict)
     open: Opened | None = None
     committed: int = 0
+    displaced: Ranges = field(default_factory=Ranges)
 
     @property
     def good(self) -> bool:
@@ -137,6 +139,7 @@ def _partition(topic: str, number: int, rows: list[Mapping[str, Any]]) -> Partit
         reasons=reasons,
         open=_open(rows),
         committed=committed,
+        displaced=changed - stored,
     )
 
 

@@ -2,7 +2,7 @@
 
 It audits, shows what is missing, and copies that in parts. Records that a sink has are skipped, so
 an interrupted run resumes when it is repeated. With --dead-letters each sink retries the records
-that it refused before.
+that it refused before. With --changed a record is also copied where its offset holds another one.
 """
 
 from __future__ import annotations
@@ -34,13 +34,18 @@ PAIRS = 400  # ranges in one command: each may have a topic's name, and a comman
 Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (first, last) offsets
 
 
-def main(collector: str, topic: str, since: str, until: str, rate: float, yes: bool) -> int:
+def main(
+    collector: str, topic: str, since: str, until: str, rate: float, yes: bool,
+    changed: bool = False,
+) -> int:  # fmt: skip
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
-    missing = found.count("missing")
     note(cluster, found.audits, not (since or until))
+    if changed:
+        found = replace(found, audits={n: with_displaced(of) for n, of in found.audits.items()})
+    missing = found.count("missing")
     if found.unasked:
         connect.die("refill: not every host could be asked, so what is missing is not known")
     if not missing:
@@ -51,7 +56,7 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
     with ending("refill", "standfastctl refill"):
-        code = bring_all(cluster, console, found, missing, rate)
+        code = bring_all(cluster, console, found, missing, rate, changed)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
             if topic or since or until:
@@ -59,6 +64,15 @@ def main(collector: str, topic: str, since: str, until: str, rate: float, yes: b
                     "next: standfastctl audit; the alarm ends with an audit of the whole log"
                 )
         return code
+
+
+def with_displaced(audit: Audit) -> Audit:
+    """Return the audit with the displaced records as missing ones. Pure."""
+    partitions = (
+        replace(p, missing=p.missing | p.displaced, changed=p.changed - p.displaced)
+        for p in audit.partitions
+    )
+    return replace(audit, partitions=tuple(partitions))
 
 
 def filled(audit: Audit) -> Audit:
@@ -71,7 +85,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     `more` says that a conflicting option was given, which exits with 2.
     """
     if more:
-        what = "brings all of them into their sinks: without --since, --until, --into"
+        what = "brings all of them into their sinks: without --since, --until, --into, --changed"
         connect.die(f"refill: --dead-letters: {what}", code=2)
     cluster, console = connect.begin("refill of"), tasks.console()
     names = auditing.chosen(cluster, collector, topic)
@@ -117,7 +131,10 @@ def say_gone(console: Console, found: Found) -> int:
     return gone
 
 
-def bring_all(cluster: Cluster, console: Console, found: Found, missing: int, rate: float) -> int:
+def bring_all(
+    cluster: Cluster, console: Console, found: Found, missing: int, rate: float,
+    changed: bool = False,
+) -> int:  # fmt: skip
     """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
     total = Counter[str]()
     with Progress(console=console, transient=True) as progress:
@@ -125,7 +142,7 @@ def bring_all(cluster: Cluster, console: Console, found: Found, missing: int, ra
         for name, audit in found.audits.items():
             host = _host(cluster, audit)
             for part, size in parts(audit):
-                total.update(bring(cluster, host, name, part, size, rate))
+                total.update(bring(cluster, host, name, part, size, rate, changed))
                 progress.advance(bar, size)
     left, unfit = missing - total.total(), total["unfit"]
     console.print(f"brought {total['stored']:,} of {missing:,} records")
@@ -163,15 +180,17 @@ def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
 
 
 def bring(
-    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float
-) -> dict[str, int]:
+    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float,
+    changed: bool = False,
+) -> dict[str, int]:  # fmt: skip
     """Have the collector's own program on a host bring one piece of `size` records.
 
     Returns how many are now "stored", were "seen" in the sink already, and are "unfit" for any
     sink. Raises OSError.
     """
     wanted = shlex.quote(json.dumps(part))
-    line = auditing.command(cluster, name, "refill", f"--rate {rate:g} --offsets {wanted}")
+    options = f"--rate {rate:g} --offsets {wanted}{' --changed' if changed else ''}"
+    line = auditing.command(cluster, name, "refill", options)
     answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
     return {"stored": answer["stored"], "seen": answer["seen"], "unfit": _unfit(answer)}
 

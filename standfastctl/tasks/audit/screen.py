@@ -228,7 +228,10 @@ def verdict(found: Found) -> str:
         )
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
-        return f"{many(wrong, 'record')} of the sinks not as in the log{later}"
+        remedy = "read docs/sinks.md#changed-and-stray-rows before you delete any"
+        if found.count("displaced"):
+            remedy = f"after a rescue, standfastctl refill --changed; otherwise {remedy}"
+        return f"{many(wrong, 'record')} of the sinks not as in the log{later}; next: {remedy}"
     if missing := found.spools.count("missing"):
         remedy = "keep every disk, and resend them from their source"
         return f"{many(missing, 'spooled record')} missing from a sink{later}; next: {remedy}"

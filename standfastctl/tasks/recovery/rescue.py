@@ -206,7 +206,8 @@ def _elect(
         _lead(cluster, one, plan)
         console.print(f"{one.name}: {plan.host} leads from offset {plan.end} on")
     console.print(
-        "next: standfastctl status; then standfastctl audit, with --ledger where there is one"
+        "next: standfastctl status; then standfastctl audit, with --ledger where there is one; "
+        "once it shows no stray rows, standfastctl refill --changed"
     )
 
 

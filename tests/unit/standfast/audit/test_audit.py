@@ -23,6 +23,7 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.audit import audit as task
 from standfastctl.tasks.audit.refill import PAIRS, PART, dead_letters, parts, say_gone
+from standfastctl.tasks.audit.refill import main as refill_all
 from standfastctl.tasks.audit.screen import sentences, verdict
 from tests.unit.verify_base import lab
 
@@ -240,6 +241,11 @@ BUT_FOR = (
         ),
         ({"stored": [[0, 8]]}, 1, "1 record missing; next: standfastctl refill"),
         ({"stored": [[0, 9]], "stray": [[4, 4]]}, 1, "1 record of the sinks not as in the log"),
+        (
+            {"stored": [[0, 8]], "changed": [[9, 9]]},
+            1,
+            "1 record of the sinks not as in the log; next: after a rescue, standfastctl refill",
+        ),
         ({"stored": [[0, 9]], "complaint": "silence"}, 1, "not everything could be read"),
         ({"stored": [[0, 9]], "open": OPEN}, 1, "not known behind an open transaction"),
         ({"log": [], "end": 0}, 1, "nothing to judge"),
@@ -401,6 +407,21 @@ def test_each_host_brings_its_own_dead_letters_back(
     assert "begins: a refill of dead letters by " in hosts["logged"][0]
     assert all("--dead-letters --rate 100 --topic trades" in line for line in hosts["asked"])
     assert "collector on kafka2: 12 dead letters brought back\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("changed", [False, True])
+def test_only_on_request_a_refill_brings_the_changed_records_that_no_host_has(
+    changed: bool, hosts: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answers = [answer(stored=[[0, 6]], changed=[[7, 9]]), answer(stored=[[9, 9]])]
+    found = task.Found(lab(), {"collector": together(answers, {})})
+    monkeypatch.setattr("standfastctl.tasks.audit.audit.audit", lambda *_: found)
+    monkeypatch.setattr("standfastctl.tasks.audit.refill.note", lambda *_: None)
+    hosts["kafka1"] = brought(stored=2)
+    assert refill_all("", "", "", "", 0.0, yes=True, changed=changed) == (0 if changed else 1)
+    assert [("[[7, 8]]" in line, "--changed" in line) for line in hosts["asked"]] == (
+        [(True, True)] if changed else []
+    )
 
 
 def test_a_sink_of_all_hosts_is_asked_once(hosts: dict[str, Any]) -> None:

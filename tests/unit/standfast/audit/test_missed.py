@@ -98,6 +98,36 @@ def test_a_row_of_the_sink_that_the_log_has_not_is_stray(kafka: Kafka, tmp_path:
     assert (found.stray, found.missing) == (Ranges([(9, 9)]), Ranges([(1, 1)]))
 
 
+def test_a_record_at_a_reused_offset_is_stored_beside_the_lost_one_on_request(
+    kafka: Kafka, tmp_path: Path
+) -> None:
+    lost, of = config(kafka, tmp_path, "lost"), config(kafka, tmp_path, "reused")
+    kafka.send("lost", b"0", b"old 1", b"old 2")
+    bring(lost, (0, 2))  # every topic has the same id here
+    kafka.send("reused", b"0", b"new 1", b"new 2", b"3")
+    kafka.commit("reused", "reused", 4)
+
+    def events() -> list[bytes]:
+        with sqlite3.connect(tmp_path / "sink.db") as sink:
+            return [value for (value,) in sink.execute("SELECT value FROM events ORDER BY 1")]
+
+    def both(*pairs: tuple[int, int]) -> tuple[int, int]:
+        done = refill.refill(of, {"reused": {0: Ranges(pairs)}}, changed=True)
+        return done.stored, done.seen
+
+    bring(of, (0, 2))
+    assert events() == [b"0", b"old 1", b"old 2"]
+    assert audited(of).displaced == Ranges([(1, 2)])
+    assert both((0, 1)) == (1, 1)
+    assert audited(of).changed == Ranges([(2, 2)])
+    assert both((0, 3)) == (2, 2)
+    assert events() == [b"0", b"3", b"new 1", b"new 2", b"old 1", b"old 2"]
+    assert audited(of).good
+    with sqlite3.connect(tmp_path / "sink.db") as sink:
+        sink.execute("UPDATE records SET sha256 = x'00' WHERE value = ?", (b"new 2",))
+    assert audited(of).changed == Ranges([(2, 2)])
+
+
 def test_a_minute_more_is_read_on_either_side_of_a_time(
     kafka: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
