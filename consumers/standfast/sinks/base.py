@@ -152,7 +152,9 @@ class Sink(ABC):
 
     def known_dead(self, batch: Sequence[Record]) -> set[Key]:
         """Return the keys of the records that `dead` noted before. Raises as `write` does."""
-        return self._transaction(lambda: {r.id for r in batch if self._execute(schema.DEAD, r.id)})
+        return self._transaction(
+            lambda: {r.id for r in batch if (r.timestamp_ms,) in self._execute(schema.DEAD, r.id)}
+        )
 
     def takes(self, like: Record) -> bool:
         """Whether the sink takes any record at all. Stores nothing. Raises Unavailable.
@@ -258,8 +260,7 @@ class Sink(ABC):
         if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows):
             # After a takeover the old and the new owner read the same records for a moment.
             raise Raced("another collector is writing the same records")
-        odd = [(*columns(r), now, self.host) for r in judged.written.conflicts]
-        if odd:
+        if odd := [(*columns(r), now, self.host) for r in judged.written.conflicts]:
             self._insert(schema.INSERT_CONFLICT, odd)
         if canaries:
             self._canaries(canaries, now)

@@ -110,5 +110,7 @@ NOTED = "SELECT version FROM standfast_schema"
 ANY = "SELECT key, value, headers, feed, sequence, sha256 FROM records LIMIT 1"
 HASHES = """SELECT "offset", sha256 FROM records
     WHERE topic_id = ? AND partition = ? AND "offset" BETWEEN ? AND ?"""
-DEAD = """SELECT 1 FROM dead_letters WHERE topic_id = ? AND partition = ? AND "offset" = ?"""
+# A note with another timestamp than the record at its offset is of one that the log has lost.
+DEAD = """SELECT timestamp_ms FROM dead_letters
+    WHERE topic_id = ? AND partition = ? AND "offset" = ?"""
 REVIVED = """DELETE FROM dead_letters WHERE topic_id = ? AND partition = ? AND "offset" = ?"""

@@ -235,6 +235,14 @@ def test_dead_letters_are_noted_once(sink: SqliteSink) -> None:
     ]
 
 
+@pytest.mark.parametrize("time", [1, None])
+def test_another_record_at_a_dead_letters_offset_is_not_taken_for_it(sink: SqliteSink, time):
+    noted = record(0, timestamp_ms=time)
+    sink.dead([(noted, "not JSON")])
+    assert sink.known_dead([noted]) == {noted.id}
+    assert sink.known_dead([record(0, b"after a rescue", timestamp_ms=2)]) == set()
+
+
 def test_a_dead_letter_that_is_brought_back_is_one_no_more(sink: SqliteSink) -> None:
     sink.dead([(record(0), "no such column"), (record(1), "no such column")])
     sink.revive([record(0)])
