@@ -1,7 +1,7 @@
 """The pytest plugin of `make test-long`: records results by commit and mode, and resumes from them.
 
-Tests in a file with a module-scoped fixture continue from each other, and the last often judges
-them all. Such a file is one drill: it is selected, repeated and counted only as a whole.
+Tests in a file with a module-scoped fixture of its own continue from each other, and the last often
+judges them all. Such a file is one drill: it is selected, repeated and counted only as a whole.
 Every other test is a drill of its own.
 """
 
@@ -21,6 +21,7 @@ import pytest
 from tests.conftest import required_mode
 
 NOT_RUN = {"outcome": "not run", "run": "", "why": ""}
+STATELESS = "deployed"  # module-scoped, but only sees to it that the lab is deployed
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -87,8 +88,8 @@ class Progress:
         ordered = {
             item.path
             for item in items
-            for definitions in item._fixtureinfo.name2fixturedefs.values()
-            if definitions[-1].scope in ("module", "class")
+            for name, definitions in item._fixtureinfo.name2fixturedefs.items()
+            if definitions[-1].scope in ("module", "class") and name != STATELESS
         }
         for item in items:
             if not required_mode(item):

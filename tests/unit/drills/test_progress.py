@@ -14,8 +14,11 @@ pytest_plugins = ["pytester"]
 
 ALONE = """
 import os, pytest
+@pytest.fixture(scope="module")
+def deployed():
+    pass
 @pytest.fixture
-def cleanup():
+def cleanup(deployed):
     yield
     assert os.environ["BREAK"] != "teardown"
 def test_a(cleanup):
