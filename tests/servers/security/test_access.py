@@ -225,15 +225,15 @@ def test_a_revoked_application_is_denied_everything_and_its_next_identity_is_not
     running: tuple[Servers, Cluster], secured: Cluster, become: Callable[..., None]
 ) -> None:
     assert secured.security
-    become("feed")
+    become("flood")  # it stays revoked on this shared broker, and no other file uses it
     producer = connect.producer(secured, {"acks": "all"})  # it is connected when that comes
     assert sent(secured, "trades", by=producer) == ""
-    revoked = replace(secured, security=replace(secured.security, revoked=("feed",)))
+    revoked = replace(secured, security=replace(secured.security, revoked=("flood",)))
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(clients.IDENTITY, str(authority.operator(secured)))
         converge(revoked, running[0].folder)
     assert sent(secured, "trades", by=producer) == "TOPIC_AUTHORIZATION_FAILED"
-    become("feed", revoked)
+    become("flood", revoked)
     assert sent(secured, "trades") == ""
 
 
