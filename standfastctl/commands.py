@@ -648,7 +648,7 @@ def migrate(
         "into": "replay the time range of --topic into a file, or into topic:NAME",
         "dead_letters": "retry the records that a sink refused, once the cause is fixed",
         "rate": "limit, in records per second",
-        "changed": "also copy records whose offset holds another content, as after a rescue",
+        "conflicts": "also copy records whose offset holds another content, as after a rescue",
     },
     {0: "nothing is missing any more", 1: "records are still missing, or a host did not answer"},
 )
@@ -663,7 +663,7 @@ def refill(
     rate: float = 0.0,
     yes: bool = False,
     without: str = "",
-    changed: bool = False,
+    conflicts: bool = False,
 ) -> int:
     """Copy missing records from Kafka into the sinks.
 
@@ -672,13 +672,13 @@ def refill(
     from standfastctl.tasks.audit import refill, replay
 
     if dead_letters:
-        more = bool(since or until or into or changed)
+        more = bool(since or until or into or conflicts)
         return refill.dead_letters(collector, topic, more, rate, yes)
     if into is not None:
-        if changed:
-            die("refill: --changed fills the sinks, and --into does not: omit one", code=2)
+        if conflicts:
+            die("refill: --conflicts fills the sinks, and --into does not: omit one", code=2)
         return replay.main(topic, since, until, into, rate, yes, collector)
-    return refill.main(collector, topic, since, until, rate, yes, changed)
+    return refill.main(collector, topic, since, until, rate, yes, conflicts)
 
 
 @command(

@@ -115,7 +115,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         assert stream.stop(), "the feed did not have everything acknowledged"
         stream.caught_up()
         result = stream.result(seconds=0)
-        for words in (["refill", "--changed", "--yes"], ["audit"]):
+        for words in (["refill", "--conflicts", "--yes"], ["audit"]):
             done = fab(it.cluster.path, *words)
             print(done.text)
             assert done.code == 0

@@ -45,13 +45,13 @@ class Done:
     unfit: dict[str, Gather] = field(default_factory=dict)
 
 
-def refill(config: Config, wanted: Wanted, rate: float = 0.0, changed: bool = False) -> Done:
+def refill(config: Config, wanted: Wanted, rate: float = 0.0, conflicts: bool = False) -> Done:
     """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away.
 
-    With `changed`, a record whose offset holds another content is stored `beside` that.
+    With `conflicts`, a record whose offset holds another content is stored `beside` that.
     """
     sink = config.open_sink()
-    into = Into(config, sink, rate, partial(_keep_both, sink) if changed else sink.write)
+    into = Into(config, sink, rate, partial(_keep_both, sink) if conflicts else sink.write)
     with log_of(config) as consumer, closing(sink):
         for topic, partitions in wanted.items():
             its_id = topic_id(config.bootstrap, topic)

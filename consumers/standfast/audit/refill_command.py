@@ -29,8 +29,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     offsets = "by topic and partition, [first, last] each"
     what.add_argument("--offsets", metavar="JSON", help=offsets)
     what.add_argument("--dead-letters", action="store_true", help="what the sink would not take")
-    changed = "where one of the offsets holds another content, keep both records"
-    parser.add_argument("--changed", action="store_true", help=changed)
+    conflicts = "where one of the offsets holds another content, keep both records"
+    parser.add_argument("--conflicts", action="store_true", help=conflicts)
     parser.add_argument("--topic", default="", help="dead letters of this one alone")
     rate = "records a second at most (default: as fast as it goes)"
     parser.add_argument("--rate", type=float, default=0.0, help=rate)
@@ -44,7 +44,7 @@ def run(args: argparse.Namespace) -> int:
         done = revive.revive(config, args.topic, args.rate)
         told["left"] = sum(map(len, revive.letters(config, args.topic).values()))
     else:
-        done = refill(config, read(args.offsets, config), args.rate, args.changed)
+        done = refill(config, read(args.offsets, config), args.rate, args.conflicts)
     told["gone"] = {place: offsets.pairs() for place, offsets in done.gone.items()}
     told["unfit"] = {place: gather.ranges().pairs() for place, gather in done.unfit.items()}
     print(json.dumps({"stored": done.stored, "seen": done.seen, **told}))

@@ -2,7 +2,7 @@
 
 It audits, shows what is missing, and copies that in parts. Records that a sink has are skipped, so
 an interrupted run resumes when it is repeated. With --dead-letters each sink retries the records
-that it refused before. With --changed a record is also copied where its offset holds another one.
+that it refused before. With --conflicts a record is also copied where its offset holds another.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (f
 
 def main(
     collector: str, topic: str, since: str, until: str, rate: float, yes: bool,
-    changed: bool = False,
+    conflicts: bool = False,
 ) -> int:  # fmt: skip
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     note(cluster, found.audits, not (since or until))
-    if changed:
+    if conflicts:
         found = replace(found, audits={n: with_displaced(of) for n, of in found.audits.items()})
     missing = found.count("missing")
     if found.unasked:
@@ -55,8 +55,8 @@ def main(
     if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
-    with ending("refill", "standfastctl refill"):
-        code = bring_all(cluster, console, found, missing, rate, changed)
+    with ending("refill", "standfastctl refill" + (" --conflicts" if conflicts else "")):
+        code = bring_all(cluster, console, found, missing, rate, conflicts)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
             if topic or since or until:
@@ -85,7 +85,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     `more` says that a conflicting option was given, which exits with 2.
     """
     if more:
-        what = "brings all of them into their sinks: without --since, --until, --into, --changed"
+        what = "brings all of them into their sinks: without --since, --until, --into, --conflicts"
         connect.die(f"refill: --dead-letters: {what}", code=2)
     cluster, console = connect.begin("refill of"), tasks.console()
     names = auditing.chosen(cluster, collector, topic)
@@ -133,7 +133,7 @@ def say_gone(console: Console, found: Found) -> int:
 
 def bring_all(
     cluster: Cluster, console: Console, found: Found, missing: int, rate: float,
-    changed: bool = False,
+    conflicts: bool = False,
 ) -> int:  # fmt: skip
     """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
     total = Counter[str]()
@@ -142,7 +142,7 @@ def bring_all(
         for name, audit in found.audits.items():
             host = _host(cluster, audit)
             for part, size in parts(audit):
-                total.update(bring(cluster, host, name, part, size, rate, changed))
+                total.update(bring(cluster, host, name, part, size, rate, conflicts))
                 progress.advance(bar, size)
     left, unfit = missing - total.total(), total["unfit"]
     console.print(f"brought {total['stored']:,} of {missing:,} records")
@@ -181,7 +181,7 @@ def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
 
 def bring(
     cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float,
-    changed: bool = False,
+    conflicts: bool = False,
 ) -> dict[str, int]:  # fmt: skip
     """Have the collector's own program on a host bring one piece of `size` records.
 
@@ -189,7 +189,7 @@ def bring(
     sink. Raises OSError.
     """
     wanted = shlex.quote(json.dumps(part))
-    options = f"--rate {rate:g} --offsets {wanted}{' --changed' if changed else ''}"
+    options = f"--rate {rate:g} --offsets {wanted}{' --conflicts' if conflicts else ''}"
     line = auditing.command(cluster, name, "refill", options)
     answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
     return {"stored": answer["stored"], "seen": answer["seen"], "unfit": _unfit(answer)}

@@ -230,7 +230,7 @@ def verdict(found: Found) -> str:
     if wrong := found.count("changed") + found.count("stray"):
         remedy = "read docs/sinks.md#changed-and-stray-rows before you delete any"
         if found.count("displaced"):
-            remedy = f"after a rescue, standfastctl refill --changed; otherwise {remedy}"
+            remedy = f"after a rescue, standfastctl refill --conflicts; otherwise {remedy}"
         return f"{many(wrong, 'record')} of the sinks not as in the log{later}; next: {remedy}"
     if missing := found.spools.count("missing"):
         remedy = "keep every disk, and resend them from their source"

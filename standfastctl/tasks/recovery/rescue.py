@@ -207,7 +207,7 @@ def _elect(
         console.print(f"{one.name}: {plan.host} leads from offset {plan.end} on")
     console.print(
         "next: standfastctl status; then standfastctl audit, with --ledger where there is one; "
-        "if it shows changed rows, standfastctl refill --changed"
+        "if it shows changed rows, standfastctl refill --conflicts"
     )
 
 

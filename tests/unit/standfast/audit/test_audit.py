@@ -418,8 +418,8 @@ def test_only_on_request_a_refill_brings_the_changed_records_that_no_host_has(
     monkeypatch.setattr("standfastctl.tasks.audit.audit.audit", lambda *_: found)
     monkeypatch.setattr("standfastctl.tasks.audit.refill.note", lambda *_: None)
     hosts["kafka1"] = brought(stored=2)
-    assert refill_all("", "", "", "", 0.0, yes=True, changed=changed) == (0 if changed else 1)
-    assert [("[[7, 8]]" in line, "--changed" in line) for line in hosts["asked"]] == (
+    assert refill_all("", "", "", "", 0.0, yes=True, conflicts=changed) == (0 if changed else 1)
+    assert [("[[7, 8]]" in line, "--conflicts" in line) for line in hosts["asked"]] == (
         [(True, True)] if changed else []
     )
 
