@@ -7,6 +7,7 @@ from fabric.main import make_program
 from invoke import ParseError
 
 from standfastctl.cli import arguments
+from standfastctl.commands import COMMANDS
 
 
 def mistake(line: str) -> str | None:
@@ -57,3 +58,10 @@ def test_a_command_line_that_makes_no_sense_is_refused(line: str, says: str) -> 
 )
 def test_one_that_does_is_not(line: str) -> None:
     assert mistake(line) is None
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_fab_never_takes_a_request_for_help_for_a_switch(name: str) -> None:
+    """Invoke gives an option the first free letter of its name. A switch would run the command."""
+    flag = arguments.context(name).flags.get("-h")
+    assert flag is None or flag.takes_value

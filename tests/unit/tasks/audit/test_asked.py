@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from invoke import Context
 
-from standfastctl import connect
+from standfastctl import commands, connect
 from standfastctl.errors import ending
 from standfastctl.tasks.audit import audit
 from tests.unit.verify_base import lab
@@ -51,3 +52,13 @@ def test_a_host_may_read_for_as_long_as_what_is_asked_for_takes(
     monkeypatch.setattr(connect, "run", run)
     audit.ask(large, "collector", audit.Asked.of("", since, ""))
     assert least < min(given) <= max(given) < most
+
+
+@pytest.mark.parametrize("other", [{"into": "file.jsonl"}, {"dead_letters": True}])
+def test_a_refill_of_conflicts_goes_with_no_other_kind(
+    other: dict[str, object], capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit) as ended:
+        commands.refill(Context(), conflicts=True, **other)
+    assert ended.value.code == 2
+    assert "--conflicts" in capsys.readouterr().err
