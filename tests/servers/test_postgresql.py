@@ -144,6 +144,14 @@ def test_what_it_refuses_it_says_without_the_record(sink: PostgresSink, database
     assert sink.write([record(2)]).new == 1
 
 
+@pytest.mark.parametrize("time", [1, None])
+def test_another_record_at_a_dead_letters_offset_is_not_taken_for_it(sink: PostgresSink, time):
+    noted = record(0, timestamp_ms=time)
+    sink.dead([(noted, "not JSON")])
+    assert sink.known_dead([noted]) == {noted.id}
+    assert sink.known_dead([record(0, b"after a rescue", timestamp_ms=2)]) == set()
+
+
 def test_tables_that_take_nothing_any_more_are_told_from_a_record_at_fault(
     sink: PostgresSink, database: Connect
 ) -> None:
