@@ -63,5 +63,5 @@ def test_one_that_does_is_not(line: str) -> None:
 @pytest.mark.parametrize("name", COMMANDS)
 def test_fab_never_takes_a_request_for_help_for_a_switch(name: str) -> None:
     """Invoke gives an option the first free letter of its name. A switch would run the command."""
-    flag = arguments.context(name).flags.get("-h")
-    assert flag is None or flag.takes_value
+    flags = arguments.context(name).flags  # its `get` does not know the short forms
+    assert "-h" not in flags or flags["-h"].takes_value
