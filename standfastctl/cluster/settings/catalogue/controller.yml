@@ -37,10 +37,10 @@ sections:
         limit: {at_least: 1000, why: "an idle fetch takes 500 ms, so each short pause would cause an election"}
         safe: {at_most: 30000, why: "for so long no dead broker would be replaced"}
       - name: controller.quorum.election.timeout.ms
-        value: 500
+        value: 1000
         reason: >-
           The voters time out together, and may split the vote. They try again after one to two times
-          this. By default 1000.
+          this. With less, controllers that are short of CPU start the next election before one has ended.
         limit: {at_least: 200, why: "a vote is flushed on two disks, and no election might end in time"}
         safe: {at_most: 10000, why: "after a split vote no dead broker would be replaced for so long"}
 
