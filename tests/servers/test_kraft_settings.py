@@ -78,3 +78,17 @@ def test_a_broker_gives_a_slow_tls_handshake_more_time(tmp_path):
     with kraft.Servers(tmp_path) as servers, socket.create_server((address, int(port))):
         servers.broker(cluster, "kafka1")
         kraft.until(impatient)
+
+
+def test_a_controller_gives_slow_voters_a_second_to_answer(tmp_path):
+    """With less, controllers that are short of CPU never finish an election."""
+    cluster = kraft.cluster(controllers=3, settings={}, number=2)
+
+    def waits() -> list[int]:
+        log = (tmp_path / "kafka1/out").read_text()
+        return [int(ms) for ms in re.findall(r"to Prospective.*?electionTimeoutMs=(\d+)", log)]
+
+    with kraft.Servers(tmp_path) as servers:
+        servers.controller(cluster, "kafka1")
+        kraft.until(lambda: "" if waits() else "it asks for no votes")
+    assert min(waits()) >= 1000
