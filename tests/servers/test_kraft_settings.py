@@ -17,7 +17,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security import identities
 from standfastctl.connect import authority
 from tests.servers import kraft
-from tests.servers.ensemble import PATIENCE
+from tests.servers.ensemble import PATIENCE, eventually
 
 
 @pytest.fixture(scope="module")
@@ -81,7 +81,7 @@ def test_a_broker_gives_a_slow_tls_handshake_more_time(tmp_path):
 
 
 def test_a_controller_gives_slow_voters_a_second_to_answer(tmp_path):
-    """With less, controllers that are short of CPU never finish an election."""
+    """With less, controllers that are short of CPU may not finish an election."""
     cluster = kraft.cluster(controllers=3, settings={}, number=2)
 
     def waits() -> list[int]:
@@ -90,5 +90,5 @@ def test_a_controller_gives_slow_voters_a_second_to_answer(tmp_path):
 
     with kraft.Servers(tmp_path) as servers:
         servers.controller(cluster, "kafka1")
-        kraft.until(lambda: "" if waits() else "it asks for no votes")
+        assert eventually(waits), "it asks for no votes"
     assert min(waits()) >= 1000
