@@ -157,6 +157,16 @@ def most_open_files(pid: int) -> int | None:
     return int(found[1]) if found and found[1].isdigit() else None
 
 
+def threads(pid: int, prefix: str) -> int:
+    """Count a process's threads whose name begins so. Linux keeps 15 characters of a name."""
+    try:
+        return sum(
+            text(of / "comm").startswith(prefix) for of in Path(f"/proc/{pid}/task").iterdir()
+        )
+    except OSError:  # it has just ended
+        return 0
+
+
 def processes(shown: Mapping[str, Mapping[str, str]]) -> dict[str, dict[str, Any]]:
     """The main process of each unit that has one."""
     pids = {unit: int(properties.get("MainPID") or 0) for unit, properties in shown.items()}
@@ -166,6 +176,7 @@ def processes(shown: Mapping[str, Mapping[str, str]]) -> dict[str, dict[str, Any
             "open_files": most_open_files(pid),
             "oom_score_adj": int(text(f"/proc/{pid}/oom_score_adj") or 0),
             "program": text(f"/proc/{pid}/comm").strip(),
+            "zk_threads": threads(pid, "zk-broker-"),
         }
         for unit, pid in pids.items()
         if pid and Path(f"/proc/{pid}").exists()

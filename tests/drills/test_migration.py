@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import time
 from pathlib import Path
@@ -11,6 +12,8 @@ import yaml
 
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.migration import mute
+from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.connect.inventory import MIGRATION
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
@@ -204,3 +207,36 @@ def test_at_rest_in_stage_3_the_last_in_sync_stays_dead_or_returns_empty(lean, b
             fault(it, Planned(fault.__name__, tuple(lean.hosts)[:1], aim=blackouts.LAST))
         run(both, "migrate", "--back")
         run(lean.path, "verify")
+
+
+def leak(cluster, name: str) -> None:
+    """Load java/Leak.java into the broker. A JRE has these tools as modules only."""
+    source = shlex.quote((Path(__file__).parent / "java/Leak.java").read_text())
+    steps = [
+        "cd $(mktemp -d -p /run) && chmod 755 .",
+        f"printf %s {source} > Leak.java && echo Agent-Class: Leak > manifest",
+        "libs=$(dirname $(command -v kafka-topics.sh))/../libs",
+        'java -m jdk.compiler/com.sun.tools.javac.Main -cp "$libs/*" Leak.java',
+        "java -m jdk.jartool/sun.tools.jar.Main cfm leak.jar manifest Leak.class",
+        "java -m jdk.jcmd/sun.tools.jcmd.JCmd $(systemctl show -P MainPID kafka) JVMTI.agent_load "
+        f'\\"$PWD/leak.jar={cluster.hosts[name].broker_id}\\"',
+    ]
+    assert "return code: 0" in connect.run(cluster, name, tool(" && ".join(steps)), 180)
+
+
+@pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
+def test_the_way_back_cures_brokers_that_lose_a_thread(lean, both, figure):
+    """First one broker that a roll would not begin with, then all."""
+    with flowing(lean, "mute", LITTLE) as stream:
+        for ill in (list(lean.hosts)[-1:], list(lean.hosts)):
+            with Running(both, "migrate") as killed:
+                killed.says("^stage 3: ", LONGEST)
+            for name in ill:
+                leak(lean, name)
+            since = int(time.time())
+            with stream.fault(what := f"back with {len(ill)} mute"):
+                run(both, "migrate", "--back")
+            figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst)
+            logged = f"journalctl -q -o cat --since @{since} | grep -E '^roll: |A metric named'"
+            said = connect.run(lean, ill[-1], sh(logged))
+            assert "alter-partition-metrics" in said and mute.WHY in said, said

@@ -149,3 +149,10 @@ consumers/standfast/on_disk/seed.py:
     - why: A damaged log does not count towards the majority that ends a migration.
       text: fault := metadata_log.read(data / FOLDER).fault
       becomes: fault := ""
+
+standfastctl/cluster/migration/mute.py:
+  tests: [cluster/migration/test_mute]
+  without:
+    - why: A mute broker excuses only the replicas of the partitions that it leads.
+      text: if p.leader in mute else p
+      becomes: ""

@@ -10,16 +10,16 @@ standfastctl/cluster/roll/gates.py:
       text: if of := narrowed(seen.machines.values())
       becomes: if of := None
     - why: No broker is restarted where a partition could not be written meanwhile.
-      text: keeps_min_isr(seen.topics, own)
+      text: keeps_min_isr(topics, own)
       becomes: ()
     - why: A partition without another copy is not taken away.
-      text: copies(seen.topics, own)
+      text: copies(topics, own)
       becomes: ()
     - why: A consumer is restarted while the same one runs on another host, not on its own.
       text: if name != host
       becomes: if True
     - why: A broker that is out of an in-sync set after its restart is not well.
-      text: if late := health.behind(seen.topics, host.broker_id)
+      text: if late := health.behind(mute.excused(cluster, seen), host.broker_id)
       becomes: if late := {}
     - why: The next broker waits until the leaders are back where they belong.
       text: found += led(cluster, seen.topics) if not seen.topics.complaint else []

@@ -31,11 +31,12 @@ from standfast.quorum.registry import EPOCH, RECORD
 from standfast.servers import grants, passwords, questions, quotas
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.migration import facts, phases
+from standfastctl.cluster.migration import facts, mute, phases
 from standfastctl.cluster.migration.phases import MOVED, RETURNED, RETURNING, START
 from standfastctl.cluster.model import Migrating, Phase
 from standfastctl.connect import ROOT, authority
 from standfastctl.errors import RefusedError
+from standfastctl.queries.look import threads
 from standfastctl.tasks.backup import tree
 from standfastctl.tasks.migration import compare, leave
 from tests.servers import ensemble, kraft
@@ -262,6 +263,7 @@ def test_the_way_back_makes_the_broker_the_controller(site):
     site.start_controller(RETURNING)
     site.start_broker(RETURNING)
     site.send()
+    assert threads(site.servers.running[BROKER].pid, "zk-broker-") == mute.THREADS
     site.servers.stop(HOST)
     *_, epoch = seed.states(site.log)["partitions"]["trades-0"]
     with tree.session([site.voter]) as client:

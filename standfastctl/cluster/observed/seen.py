@@ -193,12 +193,15 @@ class SetSeen:
 
 @dataclass(frozen=True)
 class ProcessSeen:
-    """A unit's main process; `open_files` is the soft limit (None: unlimited)."""
+    """A unit's main process; `open_files` is the soft limit (None: unlimited). `zk_threads` counts
+    the threads through which a broker in ZooKeeper mode talks to controllers.
+    """
 
     pid: int
     open_files: int | None
     oom_score_adj: int
     program: str
+    zk_threads: int = 0
 
 
 @dataclass(frozen=True)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from standfastctl.cluster.files import difference
 from standfastctl.cluster.files.changes import SECRET, changes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.servers import leading
+from standfastctl.cluster.migration import mute
 from standfastctl.cluster.model import Cluster, Witness
 from standfastctl.cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
 
@@ -52,13 +53,17 @@ def due(
 
     A machine that could not be asked is left out: `seen.unasked` names it.
     """
-    return {
+    found = {
         (host, wanted.service): step
         for host, mine in sets.items()
         if (machine := seen.machines.get(host)) is not None
         for wanted in mine
         if wanted.unit and (step := _due(host, wanted, machine, seen))
     }
+    for host in mute.hosts(cluster, seen):
+        if step := found.get((host, "kafka")):
+            found[host, "kafka"] = replace(step, why=(mute.WHY, *step.why))
+    return found
 
 
 def not_staged(
@@ -142,11 +147,11 @@ def _hidden(wanted: FileSet) -> list[str]:
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
     """Return the next of the steps `left`, or None if there are none.
 
-    Services that are down go first: the roll may cure them. Then come the voters: witnesses,
-    followers and leader; the brokers, one that is the controller last; the aides; and the
+    Services that are down go first, then mute brokers: the roll may cure them. Then come the
+    voters: witnesses, followers and leader; the brokers, the controller last; the aides; and the
     consumers. Leader and controller are read from `seen` each time: they change during a roll.
     """
-    machines = list(cluster.machines)
+    machines, ill = list(cluster.machines), mute.hosts(cluster, seen)
     controller, voters = seen.registry.controller, cluster.quorums
 
     def rank(step: Due) -> tuple[object, ...]:
@@ -158,6 +163,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
             last = step.service == "kafka" and number == controller
         return (
             not step.down,
+            not (step.service == "kafka" and step.host in ill),
             cluster.services.index(step.service),
             last,
             step.service in voters and not isinstance(host, Witness),

@@ -14,6 +14,7 @@ from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.created import with_repair
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.health.machines import free
+from standfastctl.cluster.migration import mute
 from standfastctl.cluster.model import AIDES, Cluster, Host, Phase, Script
 from standfastctl.cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
 from standfastctl.cluster.recovery.under_way import inside, last_stand, narrowed, survivor
@@ -51,12 +52,14 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         found.append(Finding(step.name, "a restart that harms nobody", harm, where))
     own = cluster.hosts.get(step.host) if whole or step.service == "kafka" else None
     found += (others := brokers(cluster, seen, but=own))
-    found += replicas(cluster, seen.topics, but=own)
+    cures = step.service == "kafka" and step.host in mute.hosts(cluster, seen)
+    topics = mute.excused(cluster, seen) if cures else seen.topics
+    found += replicas(cluster, topics, but=own)
     if own is not None:
-        few_left = [*keeps_min_isr(seen.topics, own), *copies(seen.topics, own)]
+        few_left = [*keeps_min_isr(topics, own), *copies(topics, own)]
         found += with_repair(cluster, seen.topics, few_left)
         if not others and not whole and step.runs not in (None, step.good):
-            found += unfollowed(seen.topics, own)
+            found += unfollowed(topics, own)
     for name in cluster.consumers:
         if name == step.service or (whole and own is not None):
             found += others_run(cluster, seen, name, step.host)
@@ -202,8 +205,8 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
     """Find what is wrong with the rest of the cluster after a step. If a finding lasts until the
     timeout, the roll stops and leaves the host as it is.
     """
-    if step.down or step.service in AIDES:
-        return []  # other stopped services come next, or are not the roll's to cure
+    if step.down or step.service in AIDES or mute.hosts(cluster, seen):
+        return []  # other ill services come next, or are not the roll's to cure
     found = quorums(cluster, seen) + brokers(cluster, seen)
     found += replicas(cluster, seen.topics)
     if step.service == "kafka":
@@ -241,7 +244,7 @@ def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
     """Return findings if the broker is unregistered, silent, or out of sync on any partition."""
     found = health.registration(cluster, seen.registry, host)
     found += health.answers(host.name, seen.broker(host.name))
-    if late := health.behind(seen.topics, host.broker_id):
+    if late := health.behind(mute.excused(cluster, seen), host.broker_id):
         what, where = f"broker {host.broker_id}", f"journalctl -u kafka.service on {host.name}"
         shown = f"not in sync with {places(late)}"
         found.append(Finding(what, "in sync with every leader", shown, where))

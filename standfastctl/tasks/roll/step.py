@@ -16,6 +16,7 @@ from standfast import clients
 from standfastctl import connect
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.migration import mute
 from standfastctl.cluster.model import AIDES, CONTROLLER, Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -234,7 +235,8 @@ class Stepper:
 
     def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
         """Take a snapshot of one machine and some `parts`, fast enough to repeat every second."""
-        mine = {host: [s for s in self.sets[host] if s.unit]}
+        names = {host, *(mute.watched(self.cluster) if "topics" in parts else ())}
+        mine = {name: [s for s in self.sets[name] if s.unit] for name in names}
         return snapshot(ask.everything(self.cluster, mine, parts, disks=False))
 
     def last_words(self, step: Due, began: float) -> list[Finding]:
