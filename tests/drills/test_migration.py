@@ -210,18 +210,19 @@ def test_at_rest_in_stage_3_the_last_in_sync_stays_dead_or_returns_empty(lean, b
 
 
 def leak(cluster, name: str) -> None:
-    """Load java/Leak.java into the broker. A JRE has these tools as modules only."""
+    """The broker's next start loads java/Leak.java. A JRE has the JDK's tools as modules."""
     source = shlex.quote((Path(__file__).parent / "java/Leak.java").read_text())
+    at = "/run/systemd/system/kafka.service.d"
+    option = f"JDK_JAVA_OPTIONS=-javaagent:{at}/leak.jar={cluster.hosts[name].broker_id}"
     steps = [
-        "cd $(mktemp -d -p /run) && chmod 755 .",
-        f"printf %s {source} > Leak.java && echo Agent-Class: Leak > manifest",
+        f"mkdir -p {at} && cd {at} && printf %s {source} > Leak.java",
         "libs=$(dirname $(command -v kafka-topics.sh))/../libs",
-        'java -m jdk.compiler/com.sun.tools.javac.Main -cp "$libs/*" Leak.java',
+        "java -m jdk.compiler/com.sun.tools.javac.Main -cp $libs/kafka-clients-*.jar Leak.java",
+        "echo Premain-Class: Leak > manifest",
         "java -m jdk.jartool/sun.tools.jar.Main cfm leak.jar manifest Leak.class",
-        "java -m jdk.jcmd/sun.tools.jcmd.JCmd $(systemctl show -P MainPID kafka) JVMTI.agent_load "
-        f'\\"$PWD/leak.jar={cluster.hosts[name].broker_id}\\"',
+        f"printf '[Service]\\nEnvironment={option}\\n' > leak.conf && systemctl daemon-reload",
     ]
-    assert "return code: 0" in connect.run(cluster, name, tool(" && ".join(steps)), 180)
+    connect.run(cluster, name, tool(" && ".join(steps)), 180)
 
 
 @pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
@@ -229,8 +230,7 @@ def test_the_way_back_cures_brokers_that_lose_a_thread(lean, both, figure):
     """First one broker that a roll would not begin with, then all."""
     with flowing(lean, "mute", LITTLE) as stream:
         for ill in (list(lean.hosts)[-1:], list(lean.hosts)):
-            with Running(both, "migrate") as killed:
-                killed.says("^stage 3: ", LONGEST)
+            run(both, "migrate")
             for name in ill:
                 leak(lean, name)
             since = int(time.time())

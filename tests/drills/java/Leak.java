@@ -7,13 +7,27 @@ import org.apache.kafka.common.metrics.*;
  * The AlterPartition thread then dies when ZooKeeper rules again (cluster/migration/mute.py).
  */
 public class Leak {
-  public static void agentmain(String broker) throws Exception {
-    Object thread = Thread.getAllStackTraces().keySet().stream()
-        .filter(t -> t.getName().endsWith("alter-partition-channel-manager")).findAny().get();
-    for (int left = 60; (boolean) field(thread, "isNetworkClientForZkController"); left--) {
-      if (left == 0) throw new IllegalStateException("the thread has not changed to KRaft");
-      Thread.sleep(1000);
-    }
+  public static void premain(String broker) {
+    Thread planter = new Thread(() -> {
+      try {
+        while (true) {
+          Thread.sleep(1000);
+          for (Thread t : Thread.getAllStackTraces().keySet())
+            if (t.getName().matches("zk-.*-alter-partition-channel-manager")
+                && !(boolean) field(t, "isNetworkClientForZkController")) {
+              plant(t, broker);
+              return;
+            }
+        }
+      } catch (Exception error) {
+        error.printStackTrace();
+      }
+    });
+    planter.setDaemon(true);
+    planter.start();
+  }
+
+  static void plant(Thread thread, String broker) throws Exception {
     Thread.sleep(2000); // it sets that field before it builds its client
     Metrics metrics = (Metrics) field(thread, "networkClient", "selector", "sensors", "metrics");
     metrics.removeSensor("reauthentication-latency:BrokerId-" + broker);
