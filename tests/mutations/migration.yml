@@ -156,3 +156,10 @@ standfastctl/cluster/migration/mute.py:
     - why: A mute broker excuses only the replicas of the partitions that it leads.
       text: if p.leader in mute else p
       becomes: ""
+
+consumers/standfast/probe/dual_write.py:
+  tests: [standfast/probe/test_dual_write]
+  without:
+    - why: A controller that is finalized, or still copies, is not killed for writing nothing.
+      text: if own else None
+      becomes: ""

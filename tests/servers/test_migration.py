@@ -24,11 +24,14 @@ from standfast.__main__ import main
 from standfast.gate.broker import ADDRESS
 from standfast.kraft.controllers import Controllers
 from standfast.on_disk import formatted, metadata_log, seed
+from standfast.probe.decide import Process
+from standfast.probe.dual_write import DualWrite
 from standfast.quorum import connect as quorums
 from standfast.quorum.interface import ALONE, Action, Quorum, Record, Sight, Unknown
 from standfast.quorum.migrating import MIGRATION
 from standfast.quorum.registry import EPOCH, RECORD
 from standfast.servers import grants, passwords, questions, quotas
+from standfast.servers.local import Server
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import facts, mute, phases
@@ -218,6 +221,24 @@ def test_the_controller_inherits_the_last_stand_and_gets_the_next_one(site):
         assert RECORD not in tree.read([site.voter])
         quorum.apply(restore)
     until(lambda: facts.lost(site.in_kraft(), site.in_zookeeper()))
+
+
+def test_a_controller_that_missed_zookeepers_answer_is_replaced(site):
+    named = Server("kafka-controller", "", "", (), (), named=site.controller)
+    beside, ended = Server("zookeeper", "", site.voter, (), ()), []
+    admin = connect.admin(site.cluster)
+    with Controllers([site.controller]) as asked, tree.session([site.voter]) as client:
+        check = DualWrite(named, beside, lambda: Process(1, 1), asked.quorum, ended.append)
+        check.start()
+        client.set(MIGRATION, client.get(MIGRATION)[0])  # as a write whose answer was lost
+        admin.create_topics([NewTopic("unheard", 1, 1)])
+        until(lambda: "unheard" not in asked.image(PATIENCE).topics)
+        until(lambda: not ended)
+        check.end()
+        check.client.stop()
+    assert "unheard" not in admin.list_topics(timeout=PATIENCE).topics
+    site.start_controller(COPY)
+    until(lambda: "unheard" not in admin.list_topics(timeout=PATIENCE).topics)
 
 
 def test_the_broker_serves_its_records_in_kraft_mode(site):

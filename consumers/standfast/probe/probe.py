@@ -4,7 +4,8 @@ Every interval each server is asked (ZooKeeper: srvr; a controller: DescribeQuor
 Metadata) and a few bytes are written and fsynced in its data directories. A server that is silent
 for 12 s, unless standfast.probe.decide objects, gets SIGKILL (a hung process ignores SIGTERM);
 systemd restarts it. The probe restarts nothing itself. It also kills a broker whose copies stand
-still (standfast.probe.stuck_copies), or that has lost its registration (.unregistered).
+still (standfast.probe.stuck_copies), or that has lost its registration (.unregistered), and a
+migrating controller that no longer writes to ZooKeeper (.dual_write).
 Units that die again and again are alarms (standfast.probe.restarts), and so are disks, the clock
 and whatever is away in the cluster (standfast.probe.cluster_alarms). The probe publishes all that
 it sees as metrics.
@@ -33,6 +34,7 @@ from standfast.probe.certificates import Certificates
 from standfast.probe.cluster_seen import Cluster
 from standfast.probe.committed import Committed
 from standfast.probe.decide import PATIENCE, Action, History, Process, decide
+from standfast.probe.dual_write import DualWrite
 from standfast.probe.machine_figures import Machine
 from standfast.probe.restarts import Rounds
 from standfast.probe.stuck_copies import Fetching
@@ -233,9 +235,11 @@ def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
     brokers = [one for one in watches if one.server.broker_id is not None]
     # A client serves one thread.
     client = partial(Controllers, host.controllers)
-    found: list[Turns] = [
-        Committed(one.server, one.ready, client().quorum) for one in watches if one.server.named
-    ]
+    found: list[Turns] = []
+    for one in (one for one in watches if one.server.named):
+        found.append(Committed(one.server, one.ready, client().quorum))
+        if beside := host.servers.get("zookeeper"):
+            found.append(DualWrite(one.server, beside, one.ready, client().quorum))
     if host.metadata == "zookeeper":
         found += [Fetching(one.server, one.ready) for one in brokers]
         return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
