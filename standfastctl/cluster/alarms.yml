@@ -91,7 +91,7 @@ hang-zookeeper:
   do: run `standfastctl status`; the voter restarts by itself, but if others are down, bring them back first
 hang-kafka-controller:
   only: kraft
-  means: a controller hung and was killed, or was left alone because the quorum needs it
+  means: a controller hung, or stopped writing to ZooKeeper during a migration, and was killed; or it was left alone because the quorum needs it
   after: 12 s
   by: probe
   do: run `standfastctl status`; the controller restarts by itself, but if others are down, bring them back first
