@@ -330,11 +330,14 @@ def test_a_full_disk_is_a_full_spool_and_its_backlog_drains(tmp_path, monkeypatc
 
 
 def test_a_failed_sync_is_not_tried_again_and_a_restart_rewrites_its_group(tmp_path, monkeypatch):
+    def fail_once(_):  # as Linux does: the next sync succeeds, though the pages are lost
+        monkeypatch.undo()
+        raise ENOSPC
+
     spool = fill(opened(tmp_path), 1)
-    with monkeypatch.context() as patch:
-        patch.setattr(os, "fdatasync", raises(ENOSPC))
-        with pytest.raises(Failure, match="has stopped"):
-            fill(spool, 1)
+    monkeypatch.setattr(os, "fdatasync", fail_once)
+    with pytest.raises(Failure, match="has stopped"):
+        fill(spool, 1)
     for step in (lambda: spool.sync(2), lambda: fill(spool, 1)):
         with pytest.raises(Failure, match="has stopped"):
             step()
