@@ -235,7 +235,7 @@ def test_a_controller_that_missed_zookeepers_answer_is_replaced(site):
         until(lambda: "unheard" not in asked.image(PATIENCE).topics)
         until(lambda: not ended)
         check.end()
-        check.client.stop()
+        check.zookeeper.close()
     assert "unheard" not in admin.list_topics(timeout=PATIENCE).topics
     site.start_controller(COPY)
     until(lambda: "unheard" not in admin.list_topics(timeout=PATIENCE).topics)

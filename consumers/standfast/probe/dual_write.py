@@ -10,19 +10,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from functools import cached_property
 from typing import TYPE_CHECKING
 
-from standfast import clients
 from standfast.probe import process
 from standfast.probe.turns import Turns
 from standfast.quorum.migrating import MIGRATION
+from standfast.quorum.zookeeper import ZooKeeperQuorum
 from standfast.servers import registered
 from standfast.supervision import alarm, over
 
 if TYPE_CHECKING:
-    from kazoo.client import KazooClient
-
     from standfast.kraft.controllers import QuorumState
     from standfast.probe.decide import Process
     from standfast.servers.local import Server
@@ -46,18 +43,11 @@ class DualWrite(Turns):
     ) -> None:
         super().__init__("the writes to ZooKeeper", EVERY)
         self._unit, self._node = controller.unit, int(controller.named.partition("@")[0])
-        self._servers = [zookeeper.address, *zookeeper.peers]
+        self.zookeeper = ZooKeeperQuorum([zookeeper.address, *zookeeper.peers], SESSION)
         self._ready, self._quorum, self._end = ready, quorum, end
         self._version: int | None = None
         self._still = 0
         self._killed: Process | None = None
-
-    @cached_property
-    def client(self) -> KazooClient:
-        """The session. It is opened when this controller is first the active one."""
-        client = clients.zookeeper(self._servers, timeout=SESSION, steadfast=True)
-        client.start_async()
-        return client
 
     def turn(self, now: float) -> None:
         """One check."""
@@ -78,10 +68,10 @@ class DualWrite(Turns):
         """
         try:
             state = self._quorum(ANSWER)
-            if state.leader != self._node or not self.client.connected:
+            if state.leader != self._node or not (client := self.zookeeper.client).connected:
                 return None
-            self.client.sync_async(MIGRATION).get(timeout=ANSWER)
-            content, stat = self.client.get_async(MIGRATION).get(timeout=ANSWER)
+            client.sync_async(MIGRATION).get(timeout=ANSWER)
+            content, stat = client.get_async(MIGRATION).get(timeout=ANSWER)
             own = json.loads(content)["kraft_metadata_epoch"] == state.epoch
         except registered.errors():
             return None  # without a quorum of either kind a restart would not help

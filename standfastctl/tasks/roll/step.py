@@ -234,7 +234,9 @@ class Stepper:
             time.sleep(EVERY / 10)
 
     def look_at(self, host: str, parts: Sequence[str] = ("machines",)) -> Snapshot:
-        """Take a snapshot of one machine and some `parts`, fast enough to repeat every second."""
+        """Take a snapshot of one machine and some `parts`, fast enough to repeat every second.
+        Where a broker may go mute, a look at the topics includes every broker's machine.
+        """
         names = {host, *(mute.watched(self.cluster) if "topics" in parts else ())}
         mine = {name: [s for s in self.sets[name] if s.unit] for name in names}
         return snapshot(ask.everything(self.cluster, mine, parts, disks=False))

@@ -33,7 +33,7 @@ class World:
             lambda _: QuorumState(self.leader, self.epoch),
             self.ended.append,
         )
-        self.check.client = self
+        self.check.zookeeper.client = self
 
     def get_async(self, _):
         if self.lost:
