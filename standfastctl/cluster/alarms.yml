@@ -1,6 +1,6 @@
 # Every alarm: who raises it after how long, what it means, and what to do first. Prometheus' rules and
 # docs/runbook.md are generated from this file (`python -m standfastctl.reference`); a test compares it with the code.
-# Capitals in a cause stand for a name. Links are relative to docs/. A row with `only` is for clusters with that `metadata`.
+# Capitals in a cause stand for a name. Links are relative to docs/. A row with `only` is for clusters that run that quorum.
 
 # --- Raised by the machines, and critical. Each has a rule that fires while the alarm is active. ---
 

@@ -74,7 +74,7 @@ for _ in range(int(sys.argv[1])):
 
 
 def row(cause: str) -> Alarm:
-    rows = alarms_of(connect.cluster().metadata)
+    rows = alarms_of(connect.cluster())
     return next(one for one in rows if re.fullmatch(one.pattern, cause))
 
 
@@ -462,5 +462,5 @@ def test_that_was_every_row(whole: Drill) -> None:
     if whole.cluster.metadata == "kraft":
         # One needs a race and one a bug in Kafka: a unit test has the alarm, rules.yml the rule.
         elsewhere |= {"unclean-election", "metadata-errors"}
-    causes = {one.cause for one in alarms_of(whole.cluster.metadata)}
+    causes = {one.cause for one in alarms_of(whole.cluster)}
     assert causes - {row(c).cause for c in whole.since} == elsewhere

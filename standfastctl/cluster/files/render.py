@@ -161,8 +161,7 @@ def page(cluster: Cluster, monitor: Monitor | None = None) -> str:
     """page.toml, for a monitor or for `fab page`."""
     return environment().get_template("page/page.toml.j2").render(
         cluster=cluster, machine=monitor, listens=monitor and listens(cluster, monitor),
-        demand=settings.demand(cluster), alarms=rules.alarms_of(cluster.metadata),
-        plain=rules.plain,
+        demand=settings.demand(cluster), alarms=rules.alarms_of(cluster), plain=rules.plain,
     )  # fmt: skip
 
 

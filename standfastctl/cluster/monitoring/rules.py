@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from standfastctl.cluster.model import Cluster, Metadata
+from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security.identities import CLIENTS, OWN
 from standfastctl.cluster.settings.values import topic_settings
 
@@ -81,9 +81,10 @@ def alarms() -> tuple[Alarm, ...]:
     return tuple(Alarm(cause, **row) for cause, row in rows.items())
 
 
-def alarms_of(metadata: Metadata) -> list[Alarm]:
-    """The rows that a cluster of this mode can raise."""
-    return [one for one in alarms() if one.only in ("", metadata)]
+def alarms_of(cluster: Cluster) -> list[Alarm]:
+    """The rows that a cluster can raise: those of both modes while it runs both quorums."""
+    modes = {of.metadata for of in cluster.quorums.values()}
+    return [one for one in alarms() if not one.only or one.only in modes]
 
 
 def plain(markdown: str) -> str:
@@ -110,7 +111,7 @@ def rules(cluster: Cluster) -> dict[str, Any]:
         for row in topic_settings(cluster, topic)
         if row.name == "min.insync.replicas"
     ]
-    rows = alarms_of(cluster.metadata)
+    rows = alarms_of(cluster)
     values = {
         "controllers_up": CONTROLLERS_UP[cluster.metadata],
         "cluster": selector(cluster.name),

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from standfastctl.cluster.migration import phases
+from standfastctl.cluster.monitoring import rules
 from standfastctl.cluster.observed.seen import Partition, TopicSeen, TopicsSeen, VoterSeen
 from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.due import Due, following
@@ -99,3 +100,11 @@ def test_the_status_advises_a_last_stand_only_where_there_is_one(move, monkeypat
     found = way_back._no_data(at(move), there, explain)
     found += way_back._silent(at(move), there, explain, ["kafka2"])
     assert ["standfastctl last-stand" in cause.do for cause in found] == [move == START] * 2
+
+
+@pytest.mark.parametrize("move", phases.CHANGES, ids=phases.named)
+def test_a_monitor_has_the_rules_of_each_quorum_that_runs(move):
+    (group,) = rules.rules(at(move))["groups"]
+    causes = {rule["annotations"]["runbook_url"].partition("#")[2] for rule in group["rules"]}
+    running = {"zookeeper", "kafka-controller"} & set(base.sets(move))
+    assert {of for of in ("zookeeper", "kafka-controller") if f"hang-{of}" in causes} == running
