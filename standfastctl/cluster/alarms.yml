@@ -96,11 +96,10 @@ hang-kafka-controller:
   by: probe
   do: run `standfastctl status`; the controller restarts by itself, but if others are down, bring them back first
 unregistered:
-  only: kraft
   means: a running broker had lost its registration, which Kafka never renews, and was killed so that it registers again
-  after: 4 s; 5 min if it has not served since its start
+  after: 15 s; on KRaft 4 s, or 5 min if it has not served since its start
   by: probe
-  do: it restarts by itself; if that repeats, find out who unregisters it
+  do: it restarts by itself; if that repeats, `journalctl -u kafka` there shows how it lost the registration
 restarts-UNIT:
   means: systemd restarted a unit at least three times in ten minutes, and keeps restarting it
   after: the third restart

@@ -17,11 +17,11 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from datetime import datetime
+from functools import partial
 
 import pytest
 from confluent_kafka import TopicPartition
 
-from standfast.kraft.controllers import Controllers
 from standfast.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
@@ -46,6 +46,7 @@ from standfastctl.drills.faults.damage import FLIP
 from standfastctl.drills.faults.disks import FREE, NEARLY
 from standfastctl.drills.faults.mistakes import send_poison
 from standfastctl.drills.ground import DATABASE, DROPIN, Ground
+from standfastctl.drills.voters.zookeeper import ZooKeeper
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.roll.dynamic import alter_topic
@@ -328,13 +329,7 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
 
 def _no_controller(drill: Drill) -> None:
     """ZooKeeper names a broker that there is not."""
-
-    def as_broker(call: str) -> None:
-        servers = drill.cluster.zookeeper_connect.split(",")
-        code = f"from standfast.clients import *; z = zookeeper({servers}); z.start(); z.{call}"
-        python = f"env PYTHONPATH={STANDFAST.removesuffix('bin/standfast')}lib python3"
-        drill.it.run("kafka1", f"runuser -u kafka -- {python} -c {shlex.quote(code)}")
-
+    as_broker = partial(ZooKeeper(drill.cluster).as_broker, "kafka1")
     drill.brings("controllers")
     as_broker("""set("/controller", b'{"version": 1, "brokerid": 99, "timestamp": "0"}')""")
     try:
@@ -400,15 +395,17 @@ def test_servers_hang(drill: Drill) -> None:
     drill.ended("hang-kafka", f"hang-{voter}")
 
 
-@pytest.mark.metadata("kraft")
-def test_a_broker_is_unregistered_and_then_cannot_reach_the_controllers(drill: Drill) -> None:
-    cluster = drill.cluster
+def test_a_broker_is_unregistered(drill: Drill) -> None:
     drill.brings("unregistered")
-    with Controllers(list(cluster.controllers.values())) as controllers:
-        controllers.unregister(cluster.hosts["kafka3"].broker_id, 10)
+    drill.it.voters.unregister("kafka3")
     drill.heard("unregistered")
     drill.ended("unregistered")
     drill.it.in_sync()
+
+
+@pytest.mark.metadata("kraft")
+def test_a_broker_cannot_reach_the_controllers(drill: Drill) -> None:
+    cluster = drill.cluster
     drill.brings("metadata-lag")
     drops = f"meta skuid kafka tcp dport {cluster.quorum.port} drop"
     table = f"table inet drill {{ chain out {{ type filter hook output priority 0; {drops}; }}; }}"

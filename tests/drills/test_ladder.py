@@ -108,7 +108,6 @@ def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
     assert f"registered broker {ground.cluster.hosts[host].broker_id}" in said, said[-3000:]
 
 
-@kraft
 def test_a_broker_that_runs_unregistered_is_restarted(ground: Ground) -> None:
     faults.strike(ground, Planned("live broker unregistered", tuple(ground.cluster.hosts)[-1:]))
 

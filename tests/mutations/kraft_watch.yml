@@ -9,14 +9,17 @@ consumers/standfast/servers/ask_kraft.py:
       text: "if node not in leader.voters:"
       becomes: "if False:"
 consumers/standfast/probe/unregistered.py:
-  tests: [standfast/probe/test_kraft]
+  tests: [standfast/probe/test_kraft, standfast/probe/test_unregistered]
   without:
     - why: A broker that is only cut off from the quorum would be killed, and could not start again.
-      text: "return False  # no quorum"
-      becomes: "return True  # no quorum"
+      text: "return None  # no quorum"
+      becomes: "return False  # no quorum"
     - why: A broker would be killed before it had the time to register.
-      text: (SERVED if served else STARTING)
-      becomes: SERVED
+      text: (self.patience if served else STARTING)
+      becomes: self.patience
+    - why: Brokers that all fail to reach ZooKeeper would be killed, though they still take writes.
+      text: in brokers if brokers else None
+      becomes: in brokers
 consumers/standfast/probe/stuck_copies.py:
   tests: [standfast/probe/test_kraft]
   without:

@@ -21,7 +21,7 @@ from standfast.metrics.text import parsed
 from standfast.probe import machine_figures, process
 from standfast.probe.decide import Process
 from standfast.probe.probe import Watch
-from standfast.probe.unregistered import SERVED, Unregistered
+from standfast.probe.unregistered import SERVED, OnKRaft
 from standfast.servers import ask, ask_kraft
 from standfast.servers.local import Server
 from standfastctl.archives import servers as archives
@@ -120,7 +120,7 @@ def test_an_unregistered_broker_stays_so_and_is_killed(it: Running) -> None:
     broker = Server("kafka", "kafka.service", it.cluster.brokers["kafka1"], (), (), broker_id=1)
     main, killed = Process(1, 1), list[Process]()
     with Controllers(list(it.cluster.controllers.values())) as controllers:
-        check = Unregistered(
+        check = OnKRaft(
             broker, lambda: (main, True), controllers.image, lambda p: str(killed.append(p))
         )
         for now in (0, SERVED):

@@ -24,22 +24,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
-from standfast.clients import identity
 from standfast.errors import UserError
-from standfast.kraft.controllers import Controllers
 from standfast.on_disk.layout import RUN
 from standfast.probe import process
 from standfast.probe.asker import Asker, disk
-from standfast.probe.certificates import Certificates
+from standfast.probe.checks import by_mode
 from standfast.probe.cluster_seen import Cluster
-from standfast.probe.committed import Committed
 from standfast.probe.decide import PATIENCE, Action, History, Process, decide
-from standfast.probe.dual_write import DualWrite
 from standfast.probe.machine_figures import Machine
 from standfast.probe.restarts import Rounds
-from standfast.probe.stuck_copies import Fetching
 from standfast.probe.turns import Turns
-from standfast.probe.unregistered import Unregistered, admitted
 from standfast.servers import local, questions, voters
 from standfast.supervision import Stop, Watchdog, alarm, notify, over, say
 
@@ -206,7 +200,7 @@ def watch(
         Rounds(host.units),
         Machine(host),
         Cluster(host, lambda: [t for one in watches for t in one.disks(time.monotonic())]),
-        *_by_mode(host, watches),
+        *by_mode(host, watches),
     ]
     for thread in threads:
         thread.start()
@@ -228,28 +222,6 @@ def watch(
         stop.wait(max(0.1, now + host.interval - time.monotonic()), watchdog, status)
     for thread in threads:
         thread.end()
-
-
-def _by_mode(host: Host, watches: list[Watch]) -> list[Turns]:
-    """Return the threads that look after the servers beyond a hang."""
-    brokers = [one for one in watches if one.server.broker_id is not None]
-    # A client serves one thread.
-    client = partial(Controllers, host.controllers)
-    found: list[Turns] = []
-    for one in (one for one in watches if one.server.named):
-        found.append(Committed(one.server, one.ready, client().quorum))
-        if beside := host.servers.get("zookeeper"):
-            found.append(DualWrite(one.server, beside, one.ready, client().quorum))
-    if host.metadata == "zookeeper":
-        found += [Fetching(one.server, one.ready) for one in brokers]
-        return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
-    for one in brokers:
-        found += [
-            Unregistered(one.server, one.running, client().image),
-            Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
-        ]
-    unchanging = [one for one in host.servers.values() if one.kind != "zookeeper"]
-    return [*found, Certificates(None, unchanging=unchanging)] if identity() else found
 
 
 def _serves(server: Server, address: str, timeout: float) -> bool:

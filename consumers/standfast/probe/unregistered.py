@@ -1,24 +1,28 @@
-"""A KRaft broker that runs without a registration, and is killed so that it gets one.
+"""A broker that runs without a registration, and is killed so that it gets one.
 
-UnregisterBroker names no epoch, so a late request can hit a live broker. Such a broker never
-registers again, and would wait minutes for a controlled shutdown: it gets SIGKILL. Only the active
-controller's word counts. A fenced broker is registered, and comes back by itself.
+On KRaft, UnregisterBroker names no epoch, so a late request can hit a live broker. With ZooKeeper,
+a broker whose session expired tries once to register again, and fails if it meets a node of its own
+whose answer it had missed (KAFKA-14845). Neither broker ever registers again, and a controlled
+shutdown would only wait: it gets SIGKILL.
 """
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from standfast.probe import process
 from standfast.probe.turns import Turns
 from standfast.protocol import requests
+from standfast.quorum.interface import Unknown
 from standfast.servers import questions
 from standfast.supervision import alarm, over
 
 if TYPE_CHECKING:
     from standfast.kraft.image import Image
     from standfast.probe.decide import Process
+    from standfast.quorum.zookeeper import ZooKeeperQuorum
     from standfast.servers.local import Server
 
 EVERY = 2.0  # seconds between two checks
@@ -26,6 +30,7 @@ ANSWER = 3.0  # seconds for one answer
 # Seconds for which the registration must be missing. A broker that has served was registered; one
 # that has not registers within seconds of its start, before it recovers any log.
 SERVED, STARTING = 4.0, 300.0
+EXPIRED = 15.0  # with ZooKeeper: a broker may first try every dead voter for its new session
 
 
 def admitted(broker: Server, image: Callable[[float], Image]) -> bool:
@@ -40,8 +45,52 @@ def admitted(broker: Server, image: Callable[[float], Image]) -> bool:
 
 class Unregistered(Turns):
     """Checks that the broker is registered. `running` returns its process while the unit is
-    active, and whether that has served; `image` reads the metadata within so many seconds.
+    active, and whether that has served.
     """
+
+    patience: float  # seconds for a broker that has served
+
+    def __init__(
+        self,
+        server: Server,
+        running: Callable[[], tuple[Process | None, bool]],
+        end: Callable[[Process], str],
+    ) -> None:
+        super().__init__("the registration", EVERY)
+        self._server, self._running, self._end = server, running, end
+        self._missing: tuple[tuple[Process, bool], float] | None = None  # of what, since when
+        self._told = False
+
+    def turn(self, now: float) -> None:
+        """One check; `now` is monotonic."""
+        (main, served), unit = self._running(), self._server.unit
+        before, self._missing = self._missing, None
+        if main is None or (registered := self._registered(served)) is None:
+            return
+        if registered:
+            if self._told:
+                over("unregistered", f"{unit} is registered again")
+            self._told = False
+            return
+        since = before[1] if before and before[0] == (main, served) else now
+        if now - since < (self.patience if served else STARTING):
+            self._missing = (main, served), since
+            return
+        what = f"{unit} runs without a registration, and would never register again"
+        alarm("unregistered", f"{what}: {self._end(main)}")
+        self._told = True
+
+    @abstractmethod
+    def _registered(self, served: bool) -> bool | None:
+        """Return whether the broker is registered; None if unknown, or no restart would help."""
+
+
+class OnKRaft(Unregistered):
+    """`image` reads the metadata within so many seconds. Only the active controller's word counts.
+    A fenced broker is registered, and comes back by itself.
+    """
+
+    patience = SERVED
 
     def __init__(
         self,
@@ -50,32 +99,16 @@ class Unregistered(Turns):
         image: Callable[[float], Image],
         end: Callable[[Process], str] = process.end,
     ) -> None:
-        super().__init__("the registration", EVERY)
-        self._server, self._running, self._image, self._end = server, running, image, end
-        self._connection = questions.Kept()
-        self._missing: tuple[tuple[Process, bool], float] | None = None  # of what, since when
-        self._told = False
+        super().__init__(server, running, end)
+        self._image, self._connection = image, questions.Kept()
 
-    def turn(self, now: float) -> None:
-        """One check; `now` is monotonic."""
-        (main, served), unit = self._running(), self._server.unit
-        before, self._missing = self._missing, None
-        if main is None:
-            return
+    def _registered(self, served: bool) -> bool | None:
         if served and self._lists_itself():
-            if self._told:
-                over("unregistered", f"{unit} is registered again")
-            self._told = False
-            return
-        if not self._absent():
-            return
-        since = before[1] if before and before[0] == (main, served) else now
-        if now - since < (SERVED if served else STARTING):
-            self._missing = (main, served), since
-            return
-        what = f"{unit} runs without a registration, and would never register again"
-        alarm("unregistered", f"{what}: {self._end(main)}")
-        self._told = True
+            return True
+        try:
+            return None if self._server.broker_id in self._image(ANSWER).brokers else False
+        except OSError:
+            return None  # no quorum, or this machine is cut off
 
     def _lists_itself(self) -> bool:
         """The broker's own view, which spares the controllers a request while all is well."""
@@ -87,8 +120,28 @@ class Unregistered(Turns):
         except OSError:
             return False
 
-    def _absent(self) -> bool:
+
+class InZooKeeper(Unregistered):
+    """`ready` returns the broker's process while it answers. Its own view is of no use: no
+    controller tells it that it is gone.
+    """
+
+    patience = EXPIRED
+
+    def __init__(
+        self,
+        server: Server,
+        ready: Callable[[], Process | None],
+        quorum: ZooKeeperQuorum,
+        end: Callable[[Process], str] = process.end,
+    ) -> None:
+        super().__init__(server, lambda: (ready(), True), end)
+        self._quorum = quorum
+
+    def _registered(self, served: bool) -> bool | None:
         try:
-            return self._server.broker_id not in self._image(ANSWER).brokers
-        except OSError:
-            return False  # no quorum, or this machine is cut off: a restart would not help
+            brokers = self._quorum.brokers()
+        except Unknown:
+            return None
+        # With no broker registered there is no controller, and each still leads what it led.
+        return self._server.broker_id in brokers if brokers else None

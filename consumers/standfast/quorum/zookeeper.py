@@ -71,6 +71,12 @@ class ZooKeeperQuorum:
             self._seen = _look(client, flush)
         return self._seen
 
+    def brokers(self) -> set[int]:
+        """Return the ids of the registered brokers. Raises Unknown."""
+        with self._asking() as client:
+            client.sync_async("/brokers").get(timeout=SLOW)
+            return set(map(int, client.get_children_async("/brokers/ids").get(timeout=SLOW)))
+
     def cut(self, me: int, name: str, state: registered.State, to: Collection[int]) -> bool:
         with self._asking() as client:
             return registered.cut(client, me, name, state, to, SLOW)

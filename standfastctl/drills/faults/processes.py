@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 
-from standfast.kraft.controllers import Controllers
 from standfastctl.drills import hosts
 from standfastctl.drills.ground import DROPIN, Entry, Ground
 from standfastctl.drills.plan import Planned
@@ -61,13 +60,12 @@ def loop(it: Ground, planned: Planned) -> None:
 
 
 def unregistered(it: Ground, planned: Planned) -> None:
-    """Unregister a KRaft broker that runs. It never registers again, so its probe restarts it."""
+    """Unregister a broker that runs. It never registers again, so its probe restarts it."""
     (host,) = planned.targets
     with it.fault(planned.kind, "process", planned.targets, "kafka") as entry:
         before = hosts.unit(it.cluster, host, "kafka.service").pid
         entry.at = now()
-        with Controllers(list(it.cluster.controllers.values())) as controllers:
-            controllers.unregister(it.cluster.hosts[host].broker_id, 10)
+        it.voters.unregister(host)
         hosts.restarted(it.cluster, host, "kafka.service", before, HANGS)
         _served(it, "kafka")
 

@@ -69,6 +69,10 @@ class Voters(ABC):
         """Read the committed metadata, no older than this call. For one thread, until `close`."""
 
     @abstractmethod
+    def unregister(self, host: str) -> None:
+        """Take the registration of a host's broker away, and leave its process alone."""
+
+    @abstractmethod
     def compare(self) -> tuple[dict[str, str], list[str]]:
         """Return a digest of what each voter holds, and a sentence for each difference."""
 

@@ -61,6 +61,10 @@ class KRaft(Voters):
             {name: dict(topic.config) for name, topic in image.topics.items()},
         )
 
+    def unregister(self, host: str) -> None:
+        with Controllers(list(self.cluster.controllers.values())) as controllers:
+            controllers.unregister(self.cluster.hosts[host].broker_id, 10)
+
     def close(self) -> None:
         self._controllers.close()
 

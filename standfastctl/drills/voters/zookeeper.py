@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import shlex
 import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING
 from standfast import clients
 from standfast.servers import questions, registered
 from standfastctl import connect
+from standfastctl.cluster.files.layout import STANDFAST
 from standfastctl.cluster.observed.snapshot import LAST_STAND
 from standfastctl.drills.voters.base import PATIENCE, TRIES, Registered, Vote, Voters
 
@@ -57,6 +59,16 @@ class ZooKeeper(Voters):
             return _registered(self._client)
         except registered.errors() as error:
             raise OSError(f"{type(error).__name__} {error}".strip()) from None
+
+    def unregister(self, host: str) -> None:
+        self.as_broker(host, f"delete('/brokers/ids/{self.cluster.hosts[host].broker_id}')")
+
+    def as_broker(self, host: str, call: str) -> None:
+        """Call a method of ZooKeeper's client on a host, with the rights of its broker."""
+        servers = list(self.cluster.voter_addresses.values())
+        code = f"from standfast.clients import *; z = zookeeper({servers}); z.start(); z.{call}"
+        python = f"env PYTHONPATH={STANDFAST.removesuffix('bin/standfast')}lib python3"
+        connect.run(self.cluster, host, f"runuser -u kafka -- {python} -c {shlex.quote(code)}", 30)
 
     def close(self) -> None:
         if self._client:

@@ -10,6 +10,7 @@ from kazoo.exceptions import ConnectionLoss
 
 from standfast.kraft.controllers import QuorumState
 from standfast.probe import probe
+from standfast.probe.checks import by_mode
 from standfast.probe.decide import Process
 from standfast.probe.dual_write import STILL, DualWrite
 from standfast.servers.local import Host, Server
@@ -81,4 +82,4 @@ def test_a_zookeeper_that_was_away_begins_the_count_anew():
 def test_only_a_machine_with_both_voters_has_this_check(metadata, kinds):
     host = Host("a", servers={one.kind: one for one in kinds}, metadata=metadata)
     watches = [probe.Watch(one, 2, lambda _: None, 12, None) for one in kinds]
-    assert (DualWrite in map(type, probe._by_mode(host, watches))) == (len(kinds) == 2)
+    assert (DualWrite in map(type, by_mode(host, watches))) == (len(kinds) == 2)

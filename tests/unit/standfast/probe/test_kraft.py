@@ -14,10 +14,11 @@ from standfast.kraft.controllers import QuorumState
 from standfast.kraft.image import Broker, Image
 from standfast.on_disk import metadata_log
 from standfast.probe import certificates, probe
+from standfast.probe.checks import by_mode
 from standfast.probe.committed import Committed
 from standfast.probe.decide import Process
 from standfast.probe.stuck_copies import STILL, Fetching
-from standfast.probe.unregistered import SERVED, STARTING, Unregistered, admitted
+from standfast.probe.unregistered import SERVED, STARTING, InZooKeeper, OnKRaft, admitted
 from standfast.servers import ask_kraft
 from standfast.servers.local import Host, Server
 from standfast.servers.questions import Partition
@@ -45,7 +46,7 @@ class World:
     killed: list[Process] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.check = Unregistered(BROKER, lambda: (self.main, self.served), self.image, self.end)
+        self.check = OnKRaft(BROKER, lambda: (self.main, self.served), self.image, self.end)
 
     def image(self, timeout: float) -> Image:
         if self.brokers is None:
@@ -69,7 +70,7 @@ def test_an_unregistered_broker_is_killed_and_the_alarm_ends_when_it_is_back(
     assert world.at(0, SERVED / 2) == []
     assert world.at(SERVED) == [FIRST]
     assert "alarm unregistered: kafka.service runs without a registr" in capsys.readouterr().err
-    monkeypatch.setattr(Unregistered, "_lists_itself", lambda _: True)
+    monkeypatch.setattr(OnKRaft, "_lists_itself", lambda _: True)
     world.main = SECOND
     assert world.at(10, 20, 30) == [FIRST]
     assert capsys.readouterr().err.count("over unregistered: ") == 1
@@ -126,15 +127,15 @@ def test_replicas_that_the_quorum_keeps_out_of_the_isr_are_no_dead_fetcher(
     assert world.killed == killed
 
 
-def test_only_a_kraft_broker_and_any_controller_have_these_checks(tmp_path: Path) -> None:
+def test_each_mode_has_its_checks(tmp_path: Path) -> None:
     def checks(host: Host) -> set[type]:
         watches = [probe.Watch(s, 2, lambda _: None, 12, None) for s in host.servers.values()]
-        return {type(one) for one in probe._by_mode(host, watches)} & {Unregistered, Committed}
+        return {type(one) for one in by_mode(host, watches)} & {OnKRaft, InZooKeeper, Committed}
 
     servers = {"kafka": BROKER, "kafka-controller": controller(tmp_path)}
-    assert checks(Host("a", servers=servers, metadata="kraft")) == {Unregistered, Committed}
-    assert checks(Host("a", servers=servers)) == {Committed}, "during a migration"
-    assert checks(Host("a", servers={"kafka": BROKER})) == set()
+    assert checks(Host("a", servers=servers, metadata="kraft")) == {OnKRaft, Committed}
+    assert checks(Host("a", servers=servers, controllers=PEERS)) == {Committed}, "while migrating"
+    assert checks(Host("a", servers={"kafka": BROKER})) == {InZooKeeper}
 
 
 def test_followers_of_a_hung_leader_do_not_count_as_serving_without_it(

@@ -1,0 +1,58 @@
+"""Which checks look after a host's servers beyond a hang, in each metadata mode."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Protocol
+
+from standfast.clients import identity
+from standfast.kraft.controllers import Controllers
+from standfast.probe.certificates import Certificates
+from standfast.probe.committed import Committed
+from standfast.probe.dual_write import SESSION, DualWrite
+from standfast.probe.stuck_copies import Fetching
+from standfast.probe.unregistered import InZooKeeper, OnKRaft, admitted
+from standfast.quorum.zookeeper import ZooKeeperQuorum
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from standfast.probe.decide import Process
+    from standfast.probe.turns import Turns
+    from standfast.servers.local import Host, Server
+
+
+class Watched(Protocol):
+    """A server as the probe sees it: standfast.probe.probe.Watch."""
+
+    server: Server
+
+    def ready(self) -> Process | None: ...
+
+    def running(self) -> tuple[Process | None, bool]: ...
+
+
+def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
+    """Return a thread for each check that this host's servers need."""
+    brokers = [one for one in watches if one.server.broker_id is not None]
+    # A client serves one thread.
+    client = partial(Controllers, host.controllers)
+    found: list[Turns] = []
+    for one in (one for one in watches if one.server.named):
+        found.append(Committed(one.server, one.ready, client().quorum))
+        if beside := host.servers.get("zookeeper"):
+            found.append(DualWrite(one.server, beside, one.ready, client().quorum))
+    if host.metadata == "zookeeper":
+        for one in brokers:
+            found.append(Fetching(one.server, one.ready))
+            if not host.controllers:  # in a migration the broker may run in KRaft mode already
+                quorum = ZooKeeperQuorum(list(host.voters.values()), SESSION)
+                found.append(InZooKeeper(one.server, one.ready, quorum))
+        return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
+    for one in brokers:
+        found += [
+            OnKRaft(one.server, one.running, client().image),
+            Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
+        ]
+    unchanging = [one for one in host.servers.values() if one.kind != "zookeeper"]
+    return [*found, Certificates(None, unchanging=unchanging)] if identity() else found
