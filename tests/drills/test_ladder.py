@@ -109,7 +109,10 @@ def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
 
 
 def test_a_broker_that_runs_unregistered_is_restarted(ground: Ground) -> None:
-    faults.strike(ground, Planned("live broker unregistered", tuple(ground.cluster.hosts)[-1:]))
+    *_, host = ground.cluster.hosts
+    faults.strike(ground, Planned("live broker unregistered", (host,)))
+    said = hosts.journal(ground.cluster, host, "standfast-probe", ground.entries[-1].at)
+    assert "alarm unregistered: " in said, said[-3000:]
 
 
 @kraft
