@@ -74,7 +74,7 @@ class ZooKeeperQuorum:
     def brokers(self) -> set[int]:
         """Return the ids of the registered brokers. Raises Unknown."""
         with self._asking() as client:
-            client.sync_async("/brokers").get(timeout=SLOW)
+            client.sync_async("/brokers/ids").get(timeout=SLOW)
             return set(map(int, client.get_children_async("/brokers/ids").get(timeout=SLOW)))
 
     def cut(self, me: int, name: str, state: registered.State, to: Collection[int]) -> bool:
