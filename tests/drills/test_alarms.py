@@ -110,7 +110,8 @@ class Drill:
     def told(self, state: str) -> dict[tuple[str, str], float]:
         """When each machine that is on first told of each cause: "alarm", or "over"."""
         answers = connect.each(self.cluster.managed, lambda h: self.it.run(h, f"cat {TOLD}; true"))
-        text = "".join(text for text in answers.values() if isinstance(text, str))
+        # The command writes a message and its newline apart, so a file can end without one.
+        text = "\n".join(text for text in answers.values() if isinstance(text, str))
         found: dict[tuple[str, str], float] = {}
         for said in map(json.loads, re.findall(r'\{"cluster".*"\}$', text, re.M)):
             at = datetime.fromisoformat(said["at"]).timestamp()
