@@ -34,7 +34,14 @@ JAVA_FAILOVER = {
     "socket.connection.setup.timeout.ms": "1500",
     "socket.connection.setup.timeout.max.ms": "5000",
 }
-JAVA_WRITES = {"acks": "all", "enable.idempotence": "true", "delivery.timeout.ms": str(2**31 - 1)}
+JAVA_WRITES = {
+    "acks": "all",
+    "enable.idempotence": "true",
+    "delivery.timeout.ms": str(2**31 - 1),
+    # Kafka 4's producer forgets its topics while no broker answers. After this long, send() fails
+    # the record, as it does when the buffer is full.
+    "max.block.ms": str(2**31 - 1),
+}
 JAVA_READS = {
     "group.protocol": "classic",  # Kafka 3.9 knows no other
     "enable.auto.commit": "false",
@@ -103,6 +110,8 @@ def _java(of: Client, key: str, chain: str, trusted: str) -> str:
         found |= {"group.id": of.group, **JAVA_READS}
     if of.replication:
         found |= {"application.id": of.group, "replication.factor": str(of.replication)}
+        # Streams must poll again within max.poll.interval.ms, so it keeps Kafka's default.
+        found["producer.max.block.ms"] = "60000"
         # Streams' transactional ids begin with its application.id and a dash.
         if of.transactional and f"{of.group}-".startswith(of.transactional):
             found["processing.guarantee"] = "exactly_once_v2"
