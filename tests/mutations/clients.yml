@@ -16,6 +16,9 @@ standfastctl/tasks/identity/settings.py:
     - why: A Java consumer would read the records of aborted transactions.
       text: '"isolation.level": "read_committed"'
       becomes: '"isolation.level": "read_uncommitted"'
+    - why: A Java producer would fail a record for each minute that all brokers are away.
+      text: '"max.block.ms": str(2**31 - 1)'
+      becomes: '"max.block.ms": "60000"'
 standfastctl/tasks/identity/handout.py:
   tests: [tasks/identity/test_identity]
   without:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import socket
+import time
 from dataclasses import replace
 
 import pytest
@@ -23,7 +25,8 @@ from tests.servers.security.conftest import PATIENCE, QUICK, converge, serve
 from tests.unit.inventory_base import loaded
 
 ODD = """ä€😀 "quoted" \\n = # ${x} ;"""  # a password
-OWN_TOPICS = ("words", "totals", "notes", "letters")
+OWN_TOPICS = ("words", "totals", "notes", "letters", "orders")
+MAX_BLOCK = 60  # seconds; Kafka's default of max.block.ms
 
 
 def copies(cluster, to):
@@ -59,25 +62,32 @@ def test_java_and_librdkafka_accept_the_files(tmp_path, capfd):
 
 
 @pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    """A broker of this file's own, and the folders of its applications."""
-    folder, elsewhere = (tmp_path_factory.mktemp(name) for name in ("settings", "elsewhere"))
+def served(tmp_path_factory):
+    """A broker of this file's own: its servers and its cluster."""
+    folder = tmp_path_factory.mktemp("settings")
     (odd := folder / "odd").write_text(ODD)
     applications = [
         Application("billing", ("words", "letters"), ("totals", "letters"), transactional="bill-"),
         Application("odd", ("notes",), ("notes",), password_file=odd),
+        Application("shop", ("orders",), ("orders",)),
         Application(
             "counts", ("totals",), ("words",), transactional="counts-", creates=("counts-*",)
         ),
     ]
-    for _, cluster in serve(folder, QUICK, number=3):
+    for servers, cluster in serve(folder, QUICK, number=3):
         topics = {name: Topic(name, 1, 1) for name in OWN_TOPICS}
         ours = replace(
             cluster, topics=cluster.topics | topics, applications={a.name: a for a in applications}
         )
         converge(ours, folder)
-        copies(ours, elsewhere)
-        yield Programs(elsewhere, kafka_4())
+        yield servers, ours
+
+
+@pytest.fixture(scope="module")
+def programs(served, tmp_path_factory):
+    """The folders of that broker's applications."""
+    copies(served[1], elsewhere := tmp_path_factory.mktemp("elsewhere"))
+    return Programs(elsewhere, kafka_4())
 
 
 @pytest.mark.drill
@@ -122,3 +132,20 @@ def test_streams_counts_what_a_client_with_the_stores_wrote(programs):
         )
     assert written == "50"
     assert_counted_once(totals, 50)
+    streams = (programs.folder / "Counts.log").read_text()  # each client logs its settings
+    assert set(re.findall(r"\tmax\.block\.ms = (\d+)", streams)) == {f"{MAX_BLOCK}000"}
+
+
+@pytest.mark.drill
+def test_javas_producer_fails_no_record_in_a_long_outage(served, programs):
+    servers, cluster = served
+    (host,) = cluster.hosts
+    with programs.living("shop", "orders", 10) as java:
+        first = ("shop", "-C", "-t", "orders", "-c1", "-e")
+        wait_until(lambda: programs.kcat(*first).stdout, PATIENCE, "a record")
+        servers.stop(servers.data(host).parent.name)
+        time.sleep(MAX_BLOCK + 10)
+        servers.broker(cluster, host)
+        sent, acknowledged, _, log = java.communicate("end\n", 3 * PATIENCE)[0].splitlines()
+    assert acknowledged == sent
+    assert log.split() == [str(number) for number in range(int(sent))]

@@ -128,6 +128,7 @@ def test_the_settings_keep_the_promise(cluster):
     assert (
         java(folder).items() >= {**writes, **reads, "bootstrap.servers": cluster.bootstrap}.items()
     )
+    assert java(folder)["max.block.ms"] == java(folder)["delivery.timeout.ms"] == str(2**31 - 1)
     assert librdkafka(folder)["producer"].items() >= writes.items()
     assert librdkafka(folder)["consumer"].items() >= reads.items()
     assert java(folder).keys().isdisjoint({"transactional.id", "application.id"})
