@@ -143,7 +143,7 @@ def test_javas_producer_fails_no_record_in_a_long_outage(served, programs):
     with programs.living("shop", "orders", 10) as java:
         first = ("shop", "-C", "-t", "orders", "-c1", "-e")
         wait_until(lambda: programs.kcat(*first).stdout, PATIENCE, "a record")
-        servers.stop(servers.data(host).parent.name)
+        servers.stop(f"broker-{host}")
         time.sleep(MAX_BLOCK + 10)
         servers.broker(cluster, host)
         sent, acknowledged, _, log = java.communicate("end\n", 3 * PATIENCE)[0].splitlines()
