@@ -40,6 +40,7 @@ VOTERS = {
 }
 # Chooses the largest file of a kind, in a topic or in one partition, and a byte of it. Prints both,
 # and flips a bit there unless told to "see" only. A file's preallocated end of zeros is left alone.
+# ZooKeeper begins a log at each start, which may hold a single transaction: 61 bytes or more.
 FLIP = (
     f"""
 data, voters = "{DATA}", {VOTERS}
@@ -61,7 +62,7 @@ if not files:
 path = max(files, key=os.path.getsize)
 with open(path, 'r+b') as file:
     used = len(file.read().rstrip(b'\\0'))
-    if used < (20 if what == 'quorum-state' else 200):
+    if used < {'quorum-state': 20, 'zookeeper': 60}.get(what, 200):
         sys.exit(path + ' holds nothing yet')
     at = used // 2
     print(path, 'at byte', at)

@@ -10,6 +10,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from standfast import clients
+from standfast.on_disk import zookeeper
 from standfast.records import headers_of
 from standfastctl import connect
 from standfastctl.drills.faults import KINDS, NOT_HERE, counted, cuts, damage, mistakes
@@ -18,6 +19,7 @@ from standfastctl.drills.judge import ladder
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.seen import java_hash
 from tests.unit.kafka_base import Kafka
+from tests.unit.standfast.on_disk.test_zookeeper import HEAD, ZEROS, snapshot, transaction
 from tests.unit.verify_base import lab
 
 
@@ -93,6 +95,7 @@ def test_a_processs_figure_is_of_those_that_struck_alone() -> None:
 def chosen(folder: Path, *how: str) -> str:
     """What damage.FLIP prints, where the host's files lie in `folder`."""
     script = damage.FLIP.replace("/var/lib/kafka/data", str(folder))
+    script = script.replace(damage.VOTERS["zookeeper"], f"{folder}/log.*")
     done = subprocess.run(
         [sys.executable, "-c", script, *how],
         capture_output=True, text=True, check=True,
@@ -111,6 +114,15 @@ def test_a_bit_is_turned_over_only_where_it_is_asked_for(tmp_path: Path) -> None
     assert chosen(tmp_path, "active", "trades", "1") == f"{path} at byte 500\n"
     assert path.read_bytes() == whole[:500] + bytes([ord("x") ^ 0x10]) + whole[501:]
     assert (tmp_path / "trades-0" / "0.log").read_bytes() == whole
+
+
+def test_a_log_that_zookeeper_has_just_begun_can_be_damaged(tmp_path: Path) -> None:
+    snapshot(tmp_path, 10)
+    path = tmp_path / "log.b"
+    path.write_bytes(HEAD + transaction(11, size=0) + ZEROS)
+    assert zookeeper.fault(tmp_path, tmp_path) == ""
+    chosen(tmp_path, "zookeeper", "-")
+    assert zookeeper.fault(tmp_path, tmp_path).endswith("fails its checksum")
 
 
 def test_a_poison_record_arrives_with_a_name_that_is_no_utf8(
