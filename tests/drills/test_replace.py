@@ -15,7 +15,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import overrides, topics
 from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
 from standfastctl.cluster.replace.known_hosts import fingerprint
-from standfastctl.drills.fab import Done, Running, fab
+from standfastctl.drills.fab import Done, Running, but_for_letters, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.outside import outside
 from standfastctl.drills.power import boot
@@ -63,7 +63,7 @@ def whole(ground: Ground) -> Iterator[Ground]:
 
 
 def went_well(done: Done) -> Done:
-    assert done.code == 0, done.text
+    assert done.code == 0 or but_for_letters(done), done.text
     return done
 
 

@@ -55,8 +55,14 @@ consumers/standfast/audit/refill.py:
   tests: [standfast/audit/test_missed, standfast/audit/test_audit]
   without:
     - why: A record that no sink takes is told, and not written.
-      text: if unfit(record, self._config.max_record_bytes, self._config.format) is None
-      becomes: if True
+      text: if reason := unfit(record, self._config.max_record_bytes, self._config.format)
+      becomes: if reason := None
+    - why: A rejected record becomes a dead letter, or it stays missing for ever.
+      text: if rejected and self._bury
+      becomes: if False
+    - why: A sink that takes nothing makes no dead letters.
+      text: if not self._sink.takes(batch[0])
+      becomes: if False
     - why: Exactly the missing records are brought, not what lies between them.
       text: if r.offset in offsets
       becomes: if True

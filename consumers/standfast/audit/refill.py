@@ -14,6 +14,8 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from standfast.collect.config import Config, reader
+from standfast.collect.dead_letters import NotSent
+from standfast.collect.keeping import Keeper
 from standfast.collect.topic_ids import topic_id
 from standfast.errors import Failure
 from standfast.ranges import Gather, Ranges
@@ -33,6 +35,7 @@ NEAR = 2000  # offsets between two ranges that are read through rather than jump
 TRIES, PAUSE = 10, 1.0  # at a sink that is away: how often, seconds between
 
 Wanted = Mapping[str, Mapping[int, Ranges]]  # by topic, by partition
+Letters = list[tuple[Record, str]]  # each record with the reason for which it is rejected
 
 
 @dataclass
@@ -49,9 +52,12 @@ def refill(config: Config, wanted: Wanted, rate: float = 0.0, conflicts: bool = 
     """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away.
 
     With `conflicts`, a record whose offset holds another content is stored `beside` that.
+    A rejected record becomes a dead letter, as in a collector: else it would stay missing.
     """
-    sink = config.open_sink()
-    into = Into(config, sink, rate, partial(_keep_both, sink) if conflicts else sink.write)
+    keeper = Keeper(config)
+    sink = keeper.sink
+    write = partial(_keep_both, sink) if conflicts else sink.write
+    into = Into(config, sink, rate, write, partial(_bury, keeper))
     with log_of(config) as consumer, closing(sink):
         for topic, partitions in wanted.items():
             its_id = topic_id(config.bootstrap, topic)
@@ -74,6 +80,22 @@ def _keep_both(sink: Sink, batch: Sequence[Record]) -> Written:
     return replace(second, new=written.new + second.new, seen=written.seen + second.seen)
 
 
+def _bury(keeper: Keeper, letters: Letters) -> None:
+    for attempt in range(TRIES):
+        try:
+            keeper.bury(letters)
+        except (NotSent, Refused, Unavailable) as error:
+            _wait(attempt, "dead letters", error)
+        else:
+            return
+
+
+def _wait(attempt: int, where: str, error: Exception) -> None:
+    if attempt == TRIES - 1:
+        raise Failure(where, f"{error}; run it again, it goes on") from error
+    time.sleep(PAUSE)  # between two attempts, no more than TRIES of them
+
+
 @contextmanager
 def log_of(config: Config) -> Iterator[Consumer]:
     """Yield a consumer that joins no group. Errors of Kafka in the block become Failure."""
@@ -94,59 +116,57 @@ class Into:
     """Takes records to a sink, no faster than `rate`, and counts what becomes of them."""
 
     def __init__(
-        self, config: Config, sink: Sink, rate: float, write: Callable[[Sequence[Record]], Written]
-    ) -> None:
-        """`rate`: records a second, 0 for no limit. `write` stores a batch, as Sink.write does."""
-        self.done = Done()
+        self, config: Config, sink: Sink, rate: float, write: Callable[[Sequence[Record]], Written],
+        bury: Callable[[Letters], None] | None = None,
+    ) -> None:  # fmt: skip
+        """`rate`: records a second, 0 for no limit. `write` stores a batch, as Sink.write does.
+        `bury` gets the rejected records of a batch.
+        """
+        self.done, self._bury = Done(), bury
         self._config, self._sink, self._rate, self._write = config, sink, rate, write
         self._taken, self._began = 0, time.monotonic()
 
     def take(self, batch: Sequence[Record]) -> None:
         """Store the batch, and note in `done` the records that are unfit. Raises Failure."""
-        good = []
+        good, rejected = [], []
         for record in batch:
-            if unfit(record, self._config.max_record_bytes, self._config.format) is None:
-                good.append(record)
+            if reason := unfit(record, self._config.max_record_bytes, self._config.format):
+                rejected.append((record, reason))
             else:
-                self._refuse(record)
+                good.append(record)
         if good:
-            self._store(good)
+            rejected += self._store(good)
+        if rejected and self._bury:
+            self._bury(rejected)
+        for record, _ in rejected:
+            place = f"{record.topic}/{record.partition}"
+            self.done.unfit.setdefault(place, Gather()).add(record.offset)
         self._taken += len(batch)
         if self._rate:
             time.sleep(max(0.0, self._began + self._taken / self._rate - time.monotonic()))
 
-    def _store(self, batch: Sequence[Record]) -> None:
+    def _store(self, batch: Sequence[Record]) -> Letters:
+        """Store what the sink takes, and return the rest."""
         for attempt in range(TRIES):
             try:
                 written = self._write(batch)
             except (Refused, TooSlow) as error:
                 if len(batch) > 1:
                     half = len(batch) // 2
-                    self._store(batch[:half])
-                    self._store(batch[half:])
-                    return
+                    return self._store(batch[:half]) + self._store(batch[half:])
                 if isinstance(error, Refused):
-                    if not self.done.unfit and not self._sink.takes(batch[0]):
+                    if not self._sink.takes(batch[0]):
                         what = f"takes no record at all: {error}; mend it, and run this again"
                         raise Failure("sink", what) from error
-                    self._refuse(batch[0])
-                    return
-                self._wait(attempt, error)
+                    return [(batch[0], f"refused by the sink: {error}")]
+                _wait(attempt, "sink", error)
             except Unavailable as error:
-                self._wait(attempt, error)
+                _wait(attempt, "sink", error)
             else:
                 self.done.stored += written.new
                 self.done.seen += written.seen
-                return
-
-    def _wait(self, attempt: int, error: Unavailable) -> None:
-        if attempt == TRIES - 1:
-            raise Failure("sink", f"{error}; run it again, it goes on") from error
-        time.sleep(PAUSE)  # between two attempts, no more than TRIES of them
-
-    def _refuse(self, record: Record) -> None:
-        place = f"{record.topic}/{record.partition}"
-        self.done.unfit.setdefault(place, Gather()).add(record.offset)
+                break
+        return []
 
 
 def from_log(

@@ -52,10 +52,12 @@ class Keeper:
                     raise Unavailable(f"{what}: {refusal}") from refusal
                 dead.append((good[0], f"refused by the sink: {refusal}"))
         if dead:
-            self._bury(dead)
+            self.bury(dead)
 
-    def _bury(self, dead: list[tuple[Record, str]]) -> None:
-        """Send dead letters, wait for the brokers, then note them in the sink for the audit."""
+    def bury(self, dead: list[tuple[Record, str]]) -> None:
+        """Send dead letters, wait for the brokers, then note them in the sink for the audit.
+        Raises as `keep` does.
+        """
         known = self.sink.known_dead([record for record, _ in dead])
         dead = [(record, reason) for record, reason in dead if record.id not in known]
         if not dead:

@@ -149,7 +149,8 @@ def bring_all(
     if left:
         console.print(Text(f"{left:,} can no longer be had: they are older than the log", "red"))
     if unfit:
-        console.print(Text(f"{unfit:,} are such that no sink takes them", "red"))
+        then = "they are dead letters; next: standfastctl audit, which gives the reasons"
+        console.print(Text(f"{unfit:,} are such that no sink takes them: {then}", "red"))
     gone = say_gone(console, found)
     return 1 if left or unfit or gone else 0
 

@@ -17,6 +17,7 @@ from standfast.audit import audit, refill, revive
 from standfast.audit.together import Partition, together
 from standfast.clients import default_settings
 from standfast.collect.config import Config, SinkConfig, reader
+from standfast.collect.dead_letters import DeadLetters
 from standfast.errors import Failure
 from standfast.feed import sender
 from standfast.ranges import Ranges
@@ -196,6 +197,36 @@ def test_a_refill_names_what_no_sink_takes_and_what_the_log_lacks(
     assert audited(of).stray == Ranges()
 
 
+def test_a_rejected_record_becomes_a_dead_letter_and_is_missing_no_more(
+    kafka: Kafka, tmp_path: Path
+) -> None:
+    of = config(kafka, tmp_path, "again", format="json")
+    kafka.send("again", b"{}", b"{ }", b"none", b"{}")
+    kafka.commit("again", "again", 4)
+    bring(of, (0, 0))
+    refuse(tmp_path, "length(NEW.value) = 3")
+    for _ in range(2):
+        assert bring(of, (1, 3)).unfit["again/0"].ranges() == Ranges([(1, 2)])
+    found = audited(of)
+    assert (found.missing, found.dead, found.good) == (Ranges(), Ranges([(1, 2)]), True)
+    with refill.log_of(of) as log:
+        letters = revive._buried(log, of.dead_letter, revive.letters(of))
+        assert sorted(record.value for record in letters) == [b"none", b"{ }"]
+
+
+def test_a_letter_that_the_brokers_do_not_confirm_leaves_its_record_missing(
+    kafka: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    of = config(kafka, tmp_path, "unsent", format="json")
+    kafka.send("unsent", b"{}", b"none")
+    kafka.commit("unsent", "unsent", 2)
+    monkeypatch.setattr(refill, "PAUSE", 0)
+    monkeypatch.setattr(DeadLetters, "send", lambda *_: {})
+    with pytest.raises(Failure, match=r"dead letters: .*run it again"):
+        bring(of, (0, 1))
+    assert audited(of).missing == Ranges([(1, 1)])
+
+
 def test_one_record_that_the_sink_refuses_keeps_no_other_out(kafka: Kafka, tmp_path: Path) -> None:
     of = config(kafka, tmp_path, "refused")
     kafka.send("refused", *(b"%d" % n for n in range(8)))
@@ -209,12 +240,13 @@ def test_one_record_that_the_sink_refuses_keeps_no_other_out(kafka: Kafka, tmp_p
 def test_a_sink_that_takes_nothing_any_more_is_at_fault_and_no_record(
     kafka: Kafka, tmp_path: Path
 ) -> None:
-    of = config(kafka, tmp_path, "nothing")
-    kafka.send("nothing", b"0", b"1")
+    of = config(kafka, tmp_path, "nothing", format="json")
+    kafka.send("nothing", b"{}", b"none", b"{}")
     bring(of, (0, 0))
     refuse(tmp_path, "TRUE")
     with pytest.raises(Failure, match="sink: takes no record at all: no; mend it"):
-        bring(of, (0, 1))
+        bring(of, (0, 2))
+    assert revive.letters(of) == {}
 
 
 # --- a record whose headers cannot be read ---
@@ -230,7 +262,8 @@ def test_a_header_that_is_no_text_breaks_neither_an_audit_nor_a_refill(
     kafka.commit("latin", "latin", 3)
     done = bring(of, (0, 2))
     assert (done.stored, done.unfit["latin/0"].ranges()) == (2, Ranges([(1, 1)]))
-    assert audited(of).missing == Ranges([(1, 1)])
+    found = audited(of)
+    assert (found.missing, found.cut) == (Ranges(), Ranges([(1, 1)]))
 
 
 def test_a_header_that_is_no_text_breaks_no_replay_and_no_look_for_a_feed(
