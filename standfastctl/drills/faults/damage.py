@@ -27,6 +27,7 @@ from standfastctl.drills.faults.machines import back
 from standfastctl.drills.ground import DROPIN, Entry, Ground
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.voters.kraft import LOG
+from standfastctl.drills.voters.zookeeper import tree
 from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.lab import badsector
 
@@ -191,16 +192,23 @@ def _mended(it: Ground) -> None:
 
 
 def _prepare(it: Ground, host: str, what: str) -> None:
-    """If a controller's snapshot is to be damaged and it has none, run it for a moment with a short
-    interval between snapshots. By itself it may take an hour to write one.
+    """Make a voter write the file that is to be damaged, if it has none.
+
+    A ZooKeeper server that got the leader's snapshot has no log until the next transaction, such as
+    a session's start. A controller may take an hour to write a snapshot, so it runs for a moment
+    with a short interval.
     """
-    if what != "checkpoint":
+    if what not in ("zookeeper", "checkpoint"):
         return
 
     def there() -> bool:
         return bool(it.run(host, f"ls {VOTERS[what]} 2>/dev/null; true").strip())
 
     if there():
+        return
+    if what == "zookeeper":
+        tree(it.cluster.voter_addresses[host])
+        wait_until(there, LONG, f"a transaction log on {host}", every=0.5)
         return
     unit = it.cluster.quorum.unit
     folder, file = f"/run/systemd/system/{unit}.d", "/run/drill.properties"

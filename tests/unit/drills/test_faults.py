@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import TopicPartition
@@ -123,6 +124,15 @@ def test_a_log_that_zookeeper_has_just_begun_can_be_damaged(tmp_path: Path) -> N
     assert zookeeper.fault(tmp_path, tmp_path) == ""
     chosen(tmp_path, "zookeeper", "-")
     assert zookeeper.fault(tmp_path, tmp_path).endswith("fails its checksum")
+
+
+def test_a_voter_without_a_log_is_made_to_begin_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    sessions, cluster = [], lab()
+    monkeypatch.setattr(damage, "tree", sessions.append)
+    it = SimpleNamespace(cluster=cluster, run=lambda *_: "log.b" if sessions else "")
+    for _ in range(2):
+        damage._prepare(it, "kafka2", "zookeeper")
+    assert sessions == [cluster.voter_addresses["kafka2"]]
 
 
 def test_a_poison_record_arrives_with_a_name_that_is_no_utf8(
