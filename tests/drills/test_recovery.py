@@ -90,6 +90,8 @@ def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
 @pytest.mark.drill
 def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_path):
     stale, *destroyed = it.cluster.hosts
+    # Earlier drills leave dead letters, which fail an audit of the whole log.
+    since = time.strftime("--since=%Y-%m-%dT%H:%M:%S+00:00", time.gmtime())
     with topic(it.cluster, "gone", [2, 3]) as name:
         fill(it.cluster, name, 1, 10**5)
         it.kill(stale)
@@ -116,7 +118,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         stream.caught_up()
         result = stream.result(seconds=0)
         for words in (["refill", "--conflicts", "--yes"], ["audit"]):
-            done = fab(it.cluster.path, *words)
+            done = fab(it.cluster.path, *words, since)
             print(done.text)
             assert done.code == 0
         refilled = stream.result(seconds=0)
