@@ -45,8 +45,12 @@ def install() -> None:
         logger.warning(
             f"[{host.name}] {BIN}/{name} will lead to {links[name]}, not to {old}: {why}"
         )
-    missing = needs.packages(needs.lacks(found, needed))
-    provide(name="Install what is missing, and link the programs", packages=missing, links=links)
+    provide(
+        name="Install what is missing, and link the programs",
+        packages=needs.due(found, needed),
+        links=links,
+        finish=bool(found.unfinished),
+    )
 
 
 @deploy("Prepare the host")

@@ -18,23 +18,24 @@ from standfastctl.cluster.system import needs
 
 
 @operation()
-def provide(packages: list[str], links: Mapping[str, str]) -> Iterator[str]:
+def provide(packages: list[str], links: Mapping[str, str], finish: bool = False) -> Iterator[str]:
     """Install `packages` by apt, then point `links` to their programs."""
     if not packages and not links:
         host.noop("every program is there")
     if packages:
-        yield installing(packages)
+        yield installing(packages, finish)
     if links:
         yield linking(links)
 
 
-def installing(packages: list[str]) -> str:
+def installing(packages: list[str], finish: bool = False) -> str:
     """Return the command that installs `packages` in one run, and names them if it fails."""
     # Debian starts these at once, open to everybody. Standfast has units of its own for them.
     masked = [f"{name}.service" for name in packages if name.startswith("prometheus")]
     mask = f"systemctl mask --quiet --no-reload {' '.join(masked)} && " if masked else ""
     said = f"standfast: apt did not install {' '.join(packages)}: fix that, and deploy again"
-    return f"{mask}({unlocked(needs.install(packages))}) || {{ echo '{said}' >&2; exit 1; }}"
+    install = unlocked(needs.install(packages, finish))
+    return f"{mask}({install}) || {{ echo '{said}' >&2; exit 1; }}"
 
 
 def linking(links: Mapping[str, str]) -> str:

@@ -24,7 +24,8 @@ def unlocked(command: str, seconds: int = LOCKED) -> str:
     return f"""
         export LC_ALL=C; end=$(($(date +%s) + {seconds}))
         until said=$({{ {command}; }} 2>&1); do
-            case $said in *"Could not get lock"*) ;; *) echo "$said" >&2; exit 1;; esac
+            case $said in *"Could not get lock"* | *"locked by another process"*) ;;
+            *) echo "$said" >&2; exit 1;; esac
             [ $(date +%s) -lt $end ] || {{ echo "standfast: {sentence}: $said" >&2; exit 1; }}
             sleep 1
         done"""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from standfastctl.cluster.files.layout import BIN
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.system.shell import NAMES
+from standfastctl.cluster.system.shell import NAMES, UNFINISHED
 from standfastctl.cluster.system.system import LEAST, Program, System, Version, dotted
 
 SYSTEMD: Version = (249,)  # for StopPropagatedFrom=
@@ -45,6 +45,20 @@ INSTALLED = {
     "amtool": "/usr/bin/amtool",
 }
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "ppc64le": "ppc64el"}
+# needrestart would restart services of the machine's owner. dpkg does not sync the files that it
+# unpacks into /etc: after a power cut they would be empty, also in packages that are configured.
+APT_INSTALL = (
+    "NEEDRESTART_SUSPEND=1 DEBIAN_FRONTEND=noninteractive apt-get -qy"
+    " -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
+    " -o 'Dpkg::Options::=--post-invoke=sync -f /etc' --no-install-recommends install"
+)
+# Unpack again what an interrupted run left: `dpkg --configure -a` would keep its empty files.
+FINISH = (
+    f'( left=$({UNFINISHED}); [ -n "$left" ] || exit 0; debs=$(mktemp -d) && cd "$debs" || exit 1;'
+    " trap 'rm -rf \"$debs\"' EXIT; apt-get -q download $left"
+    " && DEBIAN_FRONTEND=noninteractive dpkg --unpack ./*.deb && sync -f /etc"
+    f" && {APT_INSTALL} --fix-broken --no-remove )"
+)
 
 
 @dataclass(frozen=True)
@@ -108,15 +122,20 @@ def packages(lacking: Iterable[Lack]) -> list[str]:
     return list(dict.fromkeys(one.package for one in lacking if one.package))
 
 
-def install(names: Iterable[str]) -> str:
-    """Return the command that installs packages by apt. needrestart is suspended: it would restart
-    services of the machine's owner.
+def due(system: System, needed: Sequence[str]) -> list[str]:
+    """Return the packages that apt must install or finish. A program can be there although its
+    package was never configured, and then it may not run.
     """
-    return (
-        "apt-get -q update && NEEDRESTART_SUSPEND=1 DEBIAN_FRONTEND=noninteractive apt-get -qy"
-        " -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
-        f" --no-install-recommends install {' '.join(names)}"
+    begun = [_lack(system, need) for need in needed]
+    return packages(
+        [*lacks(system, needed), *(one for one in begun if one.package in system.unfinished)]
     )
+
+
+def install(names: Iterable[str], finish: bool = False) -> str:
+    """Return the command that installs packages by apt. `finish`: after an interrupted run."""
+    steps = ["apt-get -q update", *([FINISH] if finish else []), f"{APT_INSTALL} {' '.join(names)}"]
+    return " && ".join(steps)
 
 
 def remedy(system: System, lacking: Iterable[Lack]) -> str:

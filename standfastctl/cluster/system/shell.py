@@ -36,6 +36,11 @@ TIME_SERVICES = (
 BUSES = ("dbus.service", "dbus-broker.service")
 NO_PYTHON = "no python3 of version 3.11 or newer was found"
 LOST_PYTHON = "the Python that Standfast ran on is gone: install 3.11 or newer, then deploy"
+# Prints the packages that dpkg has begun to install, and not configured.
+UNFINISHED = (
+    "dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n'"
+    " | sed -nE 's/^(half-installed|unpacked|half-configured) //p'"
+)
 
 # Prints the first of $path, $real and their folders below $root that passes find's test "$@".
 _FIRST = """first() {
@@ -83,6 +88,10 @@ say processor "$(uname -m)"
 say glibc "$(getconf GNU_LIBC_VERSION 2>/dev/null)"
 [ ! -d "$root/run/systemd/system" ] || say systemd "$(systemctl --version | head -n 1)"
 for tool in @TOOLS@; do ! command -v $tool >/dev/null || say tool $tool; done
+! command -v dpkg-query >/dev/null ||
+  for package in $(export DPKG_ADMINDIR="$root/var/lib/dpkg"; @UNFINISHED@); do
+    say unfinished "${package%:*}"
+  done
 for unit in @UNITS@; do
   for folder in /etc /usr/local/lib /usr/lib /lib; do
     [ -f "$root$folder/systemd/system/$unit" ] || continue
@@ -98,7 +107,7 @@ def probe(root: str = "") -> str:
     """Return the script whose output `system.parse` reads. Run it as root; it changes nothing.
     `root` is a folder that stands for /.
     """
-    words = {"BIN": BIN, "UNSAFE": _UNSAFE, "TOOLS": " ".join(TOOLS)}
+    words = {"BIN": BIN, "UNSAFE": _UNSAFE, "UNFINISHED": UNFINISHED, "TOOLS": " ".join(TOOLS)}
     script = _PROBE.replace("@UNITS@", " ".join([*TIME_SERVICES, *BUSES]))
     for word, text in words.items():
         script = script.replace(f"@{word}@", text)

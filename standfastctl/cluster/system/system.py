@@ -20,7 +20,7 @@ BY_ROOT = ("nft", "openssl")  # no other user runs these
 PACKAGED = re.compile(r"/usr/(?!local/)")
 FIELDS = {
     "os": 5, "processor": 1, "glibc": 1, "systemd": 1, "tool": 1, "unit": 2, "link": 2,
-    "program": 6, "version": 2,
+    "program": 6, "version": 2, "unfinished": 1,
 }  # fmt: skip
 
 
@@ -40,7 +40,8 @@ class System:
     `id`, `like`, `version`, `codename` and `name` are from os-release; `processor` is `uname -m`.
     `systemd` and `glibc` are () without them. By the name of their link, `programs` are those to
     use, `unfit` those that cannot be used, and `links` where each link leads now. `tools` are those
-    of shell.TOOLS on root's PATH. `time_service` is a unit, or "".
+    of shell.TOOLS on root's PATH. `time_service` is a unit, or "". `unfinished` are the packages
+    that dpkg has not configured.
     """
 
     id: str = ""
@@ -57,6 +58,7 @@ class System:
     tools: frozenset[str] = frozenset()
     time_service: str = ""
     dbus: bool = False
+    unfinished: frozenset[str] = frozenset()
 
     @property
     def apt(self) -> Release | None:
@@ -98,6 +100,7 @@ def parse(output: str, root: str = "") -> System:
         tools=frozenset(tool for (tool,) in rows["tool"]),
         time_service=next(iter(clocks), ""),
         dbus=any(unit in units for unit in BUSES),
+        unfinished=frozenset(package for (package,) in rows["unfinished"]),
     )  # fmt: skip
     said = {row[0]: row[1] for row in rows["version"]}
     found: dict[str, list[_Found]] = defaultdict(list)

@@ -154,6 +154,21 @@ def test_a_deployed_machine_without_python_does_not_pass_for_a_bare_one(root: Ro
     assert (done.returncode, done.stderr.strip()) == (1, shell.LOST_PYTHON)
 
 
+@pytest.mark.parametrize("state", ["unpacked", "half-configured", "installed"])
+def test_a_program_whose_package_was_not_configured_is_installed_again(root: Root, state) -> None:
+    root.file("etc/os-release", "ID=debian\nVERSION_CODENAME=bookworm")
+    root.file("first/apt-get")
+    root.java("usr/lib/jvm/java-17-openjdk-amd64", "17.0.9")
+    java, rest = "openjdk-17-jre-headless", "Version: 1\nMaintainer: m\nDescription: d\n"
+    root.file(
+        "var/lib/dpkg/status",
+        f"Package: {java}\nStatus: install ok {state}\nArchitecture: amd64\nMulti-Arch: same\n"
+        f"{rest}\nPackage: owners\nStatus: install ok unpacked\nArchitecture: all\n{rest}",
+    )
+    assert needs.lacks(root.system(), ["java"]) == []
+    assert needs.due(root.system(), ["java"]) == ([] if state == "installed" else [java])
+
+
 def test_debian_gets_apts_programs_unless_a_link_names_another(root: Root) -> None:
     root.file("etc/os-release", "ID=debian\nVERSION_CODENAME=trixie")
     root.file("first/apt-get")
