@@ -49,6 +49,7 @@ def keep(cluster: Cluster, item: pytest.Item, failure: str) -> None:
     folder = FAILURES / re.sub(r"[^\w.-]+", "-", item.nodeid.rpartition("/")[2])
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "failure.txt").write_text(failure + "\n")
+    connect.read_ssh_anew()  # a machine that the test replaced has a new key
     unread = evidence.logs(cluster, folder, item.stash[BEGAN])
     (folder / "unread.txt").write_text("".join(f"{h}: {why}\n" for h, why in unread.items()))
     with (folder / "status.json").open("w") as file:
