@@ -51,6 +51,15 @@ def test_a_lock_that_stays_ends_with_who_has_it(apt: dict[str, str], tmp_path: P
     assert f"held by process {os.getpid()}" in done.stderr
 
 
+def test_a_lock_that_dpkg_meets_is_known_for_one(apt: dict[str, str], tmp_path: Path) -> None:
+    (tmp_path / "status").touch()
+    command = f"dpkg --admindir={tmp_path} --log=/dev/null --force-not-root --force-bad-path"
+    with (tmp_path / "lock-frontend").open("w") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        done = run(unlocked(f"{command} --configure -a", 0), apt)
+    assert "standfast: another program has been installing" in done.stderr
+
+
 def test_whatever_else_is_wrong_is_said_at_once(apt: dict[str, str]) -> None:
     done = run(unlocked("apt-get install no-such-package"), apt)
     assert done.returncode == 1
