@@ -49,7 +49,6 @@ def install() -> None:
         name="Install what is missing, and link the programs",
         packages=needs.due(found, needed),
         links=links,
-        finish=bool(found.unfinished),
     )
 
 

@@ -18,23 +18,23 @@ from standfastctl.cluster.system import needs
 
 
 @operation()
-def provide(packages: list[str], links: Mapping[str, str], finish: bool = False) -> Iterator[str]:
+def provide(packages: list[str], links: Mapping[str, str]) -> Iterator[str]:
     """Install `packages` by apt, then point `links` to their programs."""
     if not packages and not links:
         host.noop("every program is there")
     if packages:
-        yield installing(packages, finish)
+        yield installing(packages)
     if links:
         yield linking(links)
 
 
-def installing(packages: list[str], finish: bool = False) -> str:
+def installing(packages: list[str]) -> str:
     """Return the command that installs `packages` in one run, and names them if it fails."""
     # Debian starts these at once, open to everybody. Standfast has units of its own for them.
     masked = [f"{name}.service" for name in packages if name.startswith("prometheus")]
     mask = f"systemctl mask --quiet --no-reload {' '.join(masked)} && " if masked else ""
     said = f"standfast: apt did not install {' '.join(packages)}: fix that, and deploy again"
-    install = unlocked(needs.install(packages, finish))
+    install = unlocked(needs.install(packages))
     return f"{mask}({install}) || {{ echo '{said}' >&2; exit 1; }}"
 
 

@@ -17,6 +17,14 @@ LONGEST = 1500.0  # seconds for all machines
 OLDER = (
     r"sed -i '/^Package: openjdk-.*-jre-headless$/,/^$/s/^Version: .*/&~old/' /var/lib/dpkg/status"
 )
+# As after a power cut between unpacking and configuring: the file's content never reached the disk.
+CUT = sh(
+    "cd /tmp",
+    "apt-get -q download netbase",
+    "dpkg --unpack netbase_*.deb",
+    "rm netbase_*.deb",
+    "truncate -s 0 /etc/rpc.dpkg-new",
+)
 pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
 
 
@@ -50,6 +58,7 @@ def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_mach
     java, *_, asks = cluster.nodes
     went_well(fab(cluster.path, "patch", "all", seconds=LONGEST))  # the lab's image may be old
     connect.run(cluster, java, OLDER)
+    connect.run(cluster, java, CUT)
     connect.run(cluster, asks, "touch /run/reboot-required")
     booted, before = boots(cluster), servers(cluster)
     with flowing(cluster, "patch", LITTLE) as stream:
@@ -61,6 +70,7 @@ def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_mach
             PAUSE,
         )
     assert [name for name, boot in boots(cluster).items() if boot != booted[name]] == [asks]
+    assert "portmapper" in connect.run(cluster, java, "cat /etc/rpc")
     after = servers(cluster)
     assert all(after[java][name].pid != unit.pid for name, unit in before[java].items())
     assert all(after[name] == before[name] for name in before.keys() - {java, asks})

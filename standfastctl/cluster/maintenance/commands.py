@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.system.needs import APT, FINISH
 from standfastctl.cluster.system.system import System
 
 LOCKED = 600  # seconds that an unattended upgrade may take
 # Without the option apt only warns of a mirror that it cannot reach, and keeps the old lists.
 UPDATE = "apt-get update --error-on=any"
-# First configure what an interrupted run left half done. Locally changed files are kept.
-UPGRADE = (
-    "dpkg --configure -a && DEBIAN_FRONTEND=noninteractive apt-get --yes --with-new-pkgs "
-    "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold upgrade"
-)
+UPGRADE = f"{FINISH} && {APT} --with-new-pkgs upgrade"
 REBOOT = "systemctl reboot"
 
 
@@ -32,11 +29,9 @@ def unlocked(command: str, seconds: int = LOCKED) -> str:
 
 
 def apart(command: str) -> str:
-    """Wrap a command so that systemd runs it: it finishes even if the SSH session is lost.
-    needrestart is suspended meanwhile, so that it restarts no service.
-    """
-    run = "systemd-run --quiet --collect --wait --pipe --setenv=NEEDRESTART_SUSPEND=1"
-    return f"{run} {sh(command)}"
+    """Wrap a command so that systemd runs it: it finishes even if the SSH session is lost."""
+    literal = sh(command).replace("$", "$$")  # systemd would expand the shell's variables
+    return f"systemd-run --quiet --collect --wait --pipe {literal}"
 
 
 def by_hand(name: str, system: System) -> str:

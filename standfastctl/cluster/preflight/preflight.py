@@ -71,13 +71,6 @@ Judge = Callable[[Cluster, Machine, Seen], list[Finding]]
 # --- the machine ---
 
 
-def packages(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Return a finding if dpkg was interrupted, so that apt cannot install anything."""
-    if seen.survey.interrupted:
-        return [Finding("dpkg", "all is configured", "it was interrupted", "dpkg --configure -a")]
-    return []
-
-
 def runs_programs(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
     """Return a finding if the folder for Standfast's programs is mounted noexec."""
     return [
@@ -182,6 +175,14 @@ def places(cluster: Cluster, machine: Machine) -> dict[int, str]:
 # --- what a deploy takes as it is ---
 
 
+def packages(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
+    """Return a finding if dpkg was interrupted, so that apt refuses to install."""
+    if not seen.survey.interrupted:
+        return []
+    remedy = "a deploy finishes that before it installs anything"
+    return [Finding("dpkg", "all is configured", "it was interrupted", remedy)]
+
+
 def installing(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
     """Return a finding if another program is installing packages right now."""
     if not (holder := seen.survey.installing):
@@ -265,7 +266,6 @@ class Check:
 
 
 CHECKS = (
-    Check("machine", "packages can be installed", packages, "all"),
     Check("machine", "the inventory's address", address, "all"),
     Check("machine", "programs run where they are put", runs_programs, "all"),
     Check("machine", "namespaces for the units' sandbox", sandbox),
@@ -276,6 +276,7 @@ CHECKS = (
     Check("machine", "a disk fit for the spools", spools, "producers"),
     Check("there", "units, ports and places free", others, "all"),
     Check("there", "no data of another cluster", data),
+    Check("noted", "packages can be installed", packages, "all"),
     Check("noted", "apt is free", installing, "all"),
     Check("noted", "programs run in /tmp", temporary),
     Check("noted", "one firewall", lambda c, m, s: health.other_firewalls(c, s.machine, m), "all"),

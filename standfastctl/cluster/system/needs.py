@@ -45,20 +45,25 @@ INSTALLED = {
     "amtool": "/usr/bin/amtool",
 }
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "ppc64le": "ppc64el"}
-# needrestart would restart services of the machine's owner. dpkg does not sync the files that it
-# unpacks into /etc: after a power cut they would be empty, also in packages that are configured.
-APT_INSTALL = (
-    "NEEDRESTART_SUSPEND=1 DEBIAN_FRONTEND=noninteractive apt-get -qy"
-    " -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
-    " -o 'Dpkg::Options::=--post-invoke=sync -f /etc' --no-install-recommends install"
+# needrestart would restart services of the machine's owner. Locally changed files are kept. dpkg
+# does not sync the files that it unpacks into /etc: after a power cut they would be empty, also in
+# packages that are configured.
+QUIET = "NEEDRESTART_SUSPEND=1 DEBIAN_FRONTEND=noninteractive"
+APT = (
+    f"{QUIET} apt-get -qy -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
+    " -o 'Dpkg::Options::=--post-invoke=sync -f /etc'"
 )
-# Unpack again what an interrupted run left: `dpkg --configure -a` would keep its empty files.
-FINISH = (
-    f'( left=$({UNFINISHED}); [ -n "$left" ] || exit 0; debs=$(mktemp -d) && cd "$debs" || exit 1;'
-    " trap 'rm -rf \"$debs\"' EXIT; apt-get -q download $left"
-    " && DEBIAN_FRONTEND=noninteractive dpkg --unpack ./*.deb && sync -f /etc"
-    f" && {APT_INSTALL} --fix-broken --no-remove )"
-)
+APT_INSTALL = f"{APT} --no-install-recommends install"
+# Finishes an interrupted run. What a mirror offers is unpacked again, since configuring it would
+# keep its empty files. Either call of dpkg empties the journal that apt refuses to work with.
+FINISH = f"""(
+    left=$({UNFINISHED}); debs=$(mktemp -d) && cd "$debs" || exit 1; trap 'rm -rf "$debs"' EXIT
+    offered=$(for one in $left; do
+        apt-get --print-uris download "$one" >/dev/null 2>&1 && echo "$one"; done)
+    if [ -n "$offered" ]
+    then apt-get -q download $offered && {QUIET} dpkg --unpack ./*.deb && sync -f /etc
+    else {QUIET} dpkg --force-confdef --force-confold --configure -a
+    fi && {{ [ -z "$left" ] || {APT_INSTALL} --fix-broken --no-remove; }} )"""
 
 
 @dataclass(frozen=True)
@@ -132,10 +137,9 @@ def due(system: System, needed: Sequence[str]) -> list[str]:
     )
 
 
-def install(names: Iterable[str], finish: bool = False) -> str:
-    """Return the command that installs packages by apt. `finish`: after an interrupted run."""
-    steps = ["apt-get -q update", *([FINISH] if finish else []), f"{APT_INSTALL} {' '.join(names)}"]
-    return " && ".join(steps)
+def install(names: Iterable[str]) -> str:
+    """Return the command that installs packages by apt, also after an interrupted run."""
+    return f"apt-get -q update && {FINISH} && {APT_INSTALL} {' '.join(names)}"
 
 
 def remedy(system: System, lacking: Iterable[Lack]) -> str:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 RUN = Path("/run/standfast")  # what each service started with: each start writes it anew
-UPGRADES, WHOLE = "apt-get --simulate --with-new-pkgs upgrade", "standfast-whole"
+UPGRADES, WHOLE = "apt-get --simulate --fix-broken --with-new-pkgs upgrade", "standfast-whole"
 
 
 def said(*command: str) -> str:
@@ -99,7 +99,8 @@ def look(units: list[str], packages: bool = True) -> dict[str, Any]:
         "asked": wanted.exists(),
         "asked_by": sorted(set(by.read_text().split())) if by.exists() else [],
         "replaced": {unit: files for unit in units if (files := process(unit))},
-        "upgrades": re.findall(r"^Inst (\S+)", upgrades, re.MULTILINE),
+        # An interrupted run leaves packages that are only to be configured.
+        "upgrades": list(dict.fromkeys(re.findall(r"(?m)^(?:Inst|Conf) (\S+)", upgrades))),
     }
 
 

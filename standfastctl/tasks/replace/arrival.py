@@ -94,7 +94,7 @@ def admit_emptied(cluster: Cluster, name: str, services: Iterable[str]) -> None:
 
 def _bring_python(cluster: Cluster, name: str) -> None:
     """Install the Python that the preflight looks with, where apt brings it. Raises OSError."""
-    if packages := needs.packages(needs.lacks(system(cluster, name), ["python3"])):
+    if packages := needs.due(system(cluster, name), ["python3"]):
         connect.run(cluster, name, sh(unlocked(needs.install(packages))), LOCKED + PYTHON)
 
 

@@ -78,7 +78,7 @@ TABLE: list[tuple[str, MachineSeen, dict[str, Any], str]] = [
         "firewall-cmd --permanent --add-port={9092,2181,2888,3888,9140}/tcp && firewall-cmd --rel",
     ),
     ("no data of another cluster", bare(myid="4"), {}, "#adopting-a-running-cluster"),
-    ("packages can be installed", bare(), {"interrupted": True}, "dpkg --configure -a"),
+    ("packages can be installed", bare(), {"interrupted": True}, "a deploy finishes that"),
     ("the inventory's address", bare(), {"owns_address": False}, "hosts.kafka1.address: expected"),
     (
         "programs run where they are put",
