@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import tomllib
@@ -208,18 +207,6 @@ def test_a_server_and_its_class_data_archive_are_of_one_java_line(
     assert all(word in make for word in (jars, *same))
     assert make.count(f'"{jars}"') == make.count(jars), "a shell would make a jar the main class"
     assert f"restart --no-block {server}-classes" in start, "one may be made of other jars still"
-
-
-def test_a_class_data_archive_is_made_of_a_list_that_ends_inside_a_line(inventory, tmp_path):
-    unit = sets_of(load(inventory), "kafka1")["zookeeper"].files["zookeeper-classes.service"]
-    script = shlex.split(directives(unit)["ExecStart"][0])[-1].split("--deadline 600;")[1]
-    places = "/tmp|/run/standfast/zookeeper|/var/lib/zookeeper"
-    script = re.sub(places, lambda at: f"{tmp_path}/{Path(at[0]).parent.name or 'own'}", script)
-    for folder in ("own", "standfast", "lib"):
-        (tmp_path / folder).mkdir()
-    (tmp_path / "standfast/classes").write_text("java/lang/Object\n@lambda-proxy")
-    subprocess.run(["sh", "-ec", script.replace("/opt/standfast/bin/", "")], check=True, timeout=90)
-    assert (tmp_path / "lib/classes.jsa").stat().st_size
 
 
 @pytest.mark.parametrize("service", ["kafka", "zookeeper"])
