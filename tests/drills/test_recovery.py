@@ -10,6 +10,7 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.files.layout import CONTROLLER, KAFKA
+from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab
 from standfastctl.drills.faults.damage import DELETE
 from standfastctl.drills.ground import Ground
@@ -84,6 +85,10 @@ def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
     wait_until(lambda: fab(it.cluster.path, "last-stand", survivor, off).code == 0, LONG, "it")
     it.flows()
     advised(it, dead[1])
+    assert f"the deploy on {dead[1]} has not finished" in fab(it.cluster.path, "status").text
+    assert deploy(it.cluster.path).code == 0
+    verified = fab(it.cluster.path, "verify")
+    assert verified.code == 0, verified.text
     nothing_is_missing_or_twice(it.stream)
 
 

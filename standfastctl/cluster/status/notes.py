@@ -11,6 +11,7 @@ from standfastctl.cluster.model import AIDES, UNITS, Cluster, Stage
 from standfastctl.cluster.observed.seen import AlarmSeen, Snapshot
 from standfastctl.cluster.plan import metadata_version, upgrade
 from standfastctl.cluster.reassignment.throttle import forgotten
+from standfastctl.cluster.recovery.under_way import narrowed
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.cluster.sizes import show_size
@@ -51,6 +52,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *metadata_pinned(cluster, seen),
         *securing(seen),
         *migrating(cluster, seen),
+        *half_deployed(seen),
         *changes(
             seen, explain.steps, {k: s for k, s in missing.items() if k[0] not in explain.away}
         ),
@@ -194,6 +196,18 @@ def metadata_pinned(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     found = metadata_version.stands(cluster, seen) if cluster.controller.metadata_version else []
     do = f"when all is well, with the new {metadata_version.KEY}: standfastctl deploy, then roll"
     return [Cause(what, do, "full") for what in found]
+
+
+def half_deployed(seen: Snapshot) -> list[Cause]:
+    """Note the hosts whose deploy ended before the topics: it was interrupted, or it replaced the
+    host during a last stand, which must end first.
+    """
+    lists = {name: machine.set_of("topics") for name, machine in seen.machines.items()}
+    names = [name for name, here in lists.items() if here.staged and here.staged != here.current]
+    if not names or narrowed(seen.machines.values()):
+        return []
+    what = f"the deploy on {listed(names)} has not finished: the topics' list is not in place"
+    return [Cause(what, "standfastctl deploy", "full")]
 
 
 def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:

@@ -170,7 +170,8 @@ class Replacement:
         self.forget()
         if whole:
             return self.verify() or code
-        print("the other machines are not back yet; next: standfastctl status")
+        print("the other machines are not back yet: deploy when they are")
+        print("next: standfastctl status")
         return code
 
     def fill(self, hosts: Sequence[Host]) -> None:

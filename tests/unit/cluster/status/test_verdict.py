@@ -452,6 +452,12 @@ def test_a_stale_process_is_said_and_the_cluster_is_full() -> None:
     assert "staged and not live: kafka on kafka1 (num.io.threads: 8 -> 16)" in found.line
 
 
+def test_a_deploy_that_ended_before_the_topics_is_said_and_the_cluster_is_full() -> None:
+    found = changed("healthy", lambda of: of["machines"]["kafka3"]["sets"]["topics"].pop("current"))
+    assert (found.state, found.next) == ("full", "standfastctl deploy")
+    assert "the deploy on kafka3 has not finished" in found.line
+
+
 def test_what_is_not_staged_is_said_and_the_cluster_is_full() -> None:
     missing = {("kafka1", "kafka"): FileSet("kafka", "kafka.service", "kafka", {})}
     found = verdict(LAB, captured.seen("healthy"), {}, missing)
