@@ -15,6 +15,9 @@ standfastctl/cluster/system/shell.py:
     - why: No command runs a Python that others than root can replace.
       text: '&& [ -z "$unsafe" ] && fits'
       becomes: '&& fits'
+    - why: A Python without its library is not run, so `replace` goes on to install it.
+      text: import ctypes, json, sys
+      becomes: import sys
     - why: A deployed machine that lost its Python is not taken for one without data.
       text: echo "{LOST_PYTHON}"; exit 1;
       becomes: ':;'

@@ -125,12 +125,14 @@ def finder(root: str = "") -> str:
     root's `python3`, else any that is new enough. The other linked programs are on its PATH.
 
     Before a first deploy 3.9 will do: what is on the machine must be seen before anything changes.
+    One without its whole library counts as none: python3-minimal, which apt installs first.
     """
     return f"""{_places(root)}
 {_FIRST}
 fits() {{
-  case $real in *python3.1[1-9]) ;;
-  *) "$path" -ISc 'import sys; sys.exit(sys.version_info < (3, 11))' </dev/null 2>&-;; esac
+  case $path:$real in "$root{BIN}/python3":*python3.1[1-9]) ;;
+  *) "$path" -ISc "import ctypes, json, sys; sys.exit(sys.version_info < (3, ${{1:-11}}))" \\
+    </dev/null 2>&-;; esac
 }}
 there() {{ [ -f "$path" ] && [ -x "$path" ] && real=$(readlink -f "$path"); }}
 usual=$(command -v python3); export PATH="$root{BIN}:$PATH"
@@ -141,8 +143,7 @@ for folder in $folders; do for file in {shlex.join(PYTHONS.split())}; do
   done
 done; done
 if [ -e "$root{OURS}" ]; then echo "{LOST_PYTHON}"; exit 1; fi >&2
-[ -z "$usual" ] || ! "$usual" -ISc 'import sys; sys.exit(sys.version_info < (3, 9))' </dev/null ||
-  exec "$usual" "$@"
+path=$usual; there && fits 9 && exec "$path" "$@"
 echo "{NO_PYTHON}" >&2; exit 127"""
 
 

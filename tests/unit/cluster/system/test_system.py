@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -152,6 +153,15 @@ def test_a_deployed_machine_without_python_does_not_pass_for_a_bare_one(root: Ro
     root.python("usr/bin/python3", "3.9.18")
     done = root.run_python()
     assert (done.returncode, done.stderr.strip()) == (1, shell.LOST_PYTHON)
+
+
+@pytest.mark.parametrize("module", ["ctypes", "json"])
+def test_a_python_that_a_power_cut_left_without_its_library_is_none(root: Root, module) -> None:
+    lacks = f"import sys; sys.modules['{module}'] = None"
+    root.file("usr/bin/python3.11", f'#!/bin/sh\nexec {sys.executable} "$1" "{lacks}; $2"')
+    root.link("usr/bin/python3", "usr/bin/python3.11")
+    done = root.run_python()
+    assert (done.returncode, done.stderr.strip()) == (127, shell.NO_PYTHON)
 
 
 @pytest.mark.parametrize("state", ["unpacked", "half-configured", "installed"])
