@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from standfast import deadlines, textfile
 from standfast.errors import Failure, UserError
-from standfast.supervision import one_line
+from standfast.supervision import Stop, Unread, one_line
 
 if TYPE_CHECKING:
     import socket
@@ -129,10 +129,17 @@ def producer(settings: Mapping[str, str], bootstrap: Sequence[str], **more: Any)
     return _made(Producer, settings, bootstrap, more)
 
 
-def consumer(settings: Mapping[str, str], bootstrap: Sequence[str], **more: Any) -> Consumer:
-    """A consumer; needs group_id. `more` are further settings, with _ in place of the dots."""
+def consumer(
+    settings: Mapping[str, str], bootstrap: Sequence[str], stop: Stop | None = None, **more: Any
+) -> Consumer:
+    """A consumer; needs group_id. `more` are further settings, with _ in place of the dots.
+
+    `stop` becomes true if the library never begins to read a partition that was assigned.
+    """
     from confluent_kafka import Consumer
 
+    if stop is not None:
+        more |= {"statistics_interval_ms": Unread.REPORT_MS, "stats_cb": Unread(stop)}
     # librdkafka refuses a response over 100 MB, or over a larger fetch.max.bytes. A topic may
     # take a record of 100 MiB.
     fetched = str(more.get("fetch_max_bytes", settings.get("fetch.max.bytes", "")))
@@ -146,7 +153,7 @@ def reader(
     """Return a consumer that reads a group's committed offsets and records, but never joins the
     group or commits. `settings` default to this package's; `more` is as for `consumer`.
     """
-    quiet = {"enable_auto_commit": "false", "enable_auto_offset_store": "false"}
+    quiet: dict[str, Any] = {"enable_auto_commit": "false", "enable_auto_offset_store": "false"}
     # A broker answers in order: a fetch that waits at a partition's end holds up the next question.
     known = {**(settings or default_settings("consumer")), "fetch.wait.max.ms": "20"}
     return consumer(known, bootstrap, group_id=group, **quiet, **more)

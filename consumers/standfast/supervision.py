@@ -62,6 +62,12 @@ class Stop:
 
     def __init__(self) -> None:
         self.asked = False
+        self.failed = False
+
+    def fail(self, why: str) -> None:
+        """Ask for a stop from within, because the process cannot go on."""
+        say(why, priority=3)
+        self.asked = self.failed = True
 
     def install(self) -> Stop:
         """Take the two signals over; a second SIGINT interrupts as ever."""
@@ -134,6 +140,34 @@ class Starts:
             textfile.write(self._path, json.dumps({"starts_without_progress": count}))
         except OSError as error:  # a full disk must not stop what may still work
             say(f"{self._path}: cannot note a start: {error}")
+
+
+class Unread:
+    """A consumer's `stats_cb`: it stops the process when an assigned partition is never read.
+
+    librdkafka gives up on an assignment whose committed offsets it could not fetch, as when the
+    coordinator moves at that moment (its issue 5586). The heartbeats go on, so no other member
+    takes over. Only a new assignment cures it, and one by a restart cannot skip a record.
+    """
+
+    REPORT_MS = 2000  # between two of the library's statistics
+    REPORTS = 5  # in a row: longer than the session, whose end also ends the assignment
+    NOT_STARTED = ("none", "stopped")  # fetch states; a paused or leaderless partition has another
+
+    def __init__(self, stop: Stop) -> None:
+        self._stop = stop
+        self._reports: dict[str, int] = {}  # in how many in a row each partition was unread
+
+    def __call__(self, statistics: str) -> None:
+        unread = [
+            f"{name}/{number}"
+            for name, topic in json.loads(statistics)["topics"].items()
+            for number, partition in topic["partitions"].items()
+            if partition["desired"] and partition["fetch_state"] in self.NOT_STARTED
+        ]
+        self._reports = {place: self._reports.get(place, 0) + 1 for place in unread}
+        if late := sorted(place for place in unread if self._reports[place] == self.REPORTS):
+            self._stop.fail(f"{some(late)}: assigned, and never read: stopping, to be restarted")
 
 
 def some(names: Collection[str], most: int = 6, between: str = ", ") -> str:

@@ -96,6 +96,7 @@ def main() -> None:
     consumer = clients.consumer(
         settings,
         given["STANDFAST_BOOTSTRAP"].split(","),
+        stop=stop,  # also if the library never begins to read its partitions: a restart cures that
         group_id=given["STANDFAST_NAME"],
         group_instance_id=f"{given['STANDFAST_NAME']}-{given['STANDFAST_INSTANCE']}",
         on_commit=committed,

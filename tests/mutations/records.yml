@@ -70,6 +70,9 @@ consumers/standfast/collect/collector.py:
     - why: Offsets that do not go on make the collector ask whether the topic is another one.
       text: self.ids.doubt()
       becomes: pass
+    - why: A collector that never begins to read its partitions ends, and is started anew.
+      text: stop=stop,
+      becomes: stop=None,
 
 consumers/standfast/collect/topic_ids.py:
   tests: [standfast/collect/test_topic_ids]

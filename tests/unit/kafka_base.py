@@ -17,7 +17,7 @@ from standfast.supervision import turns
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-PRODUCE = c_int16(0)  # Kafka's number of the request
+PRODUCE, OFFSET_FETCH = c_int16(0), c_int16(9)  # Kafka's numbers of the requests
 # rd_kafka_vtype_t: which argument of rd_kafka_producev comes next.
 END, TOPIC, PARTITION, VALUE, KEY, FLAGS, HEADER = (c_int(n) for n in (0, 1, 3, 4, 5, 7, 9))
 COPY = c_int(2)
@@ -99,11 +99,11 @@ class Kafka:
         finally:
             consumer.close()
 
-    def refuse(self, *errors: int) -> None:
-        """Answer the next produce requests with these errors, each by Kafka's number."""
+    def refuse(self, *errors: int, request: c_int16 = PRODUCE) -> None:
+        """Answer the next requests of one kind with these errors, each by Kafka's number."""
         codes = (c_int * len(errors))(*errors)
         _library.rd_kafka_mock_push_request_errors_array(
-            self._cluster, PRODUCE, c_size_t(len(errors)), codes
+            self._cluster, request, c_size_t(len(errors)), codes
         )
 
     def silent(self) -> None:

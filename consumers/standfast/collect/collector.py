@@ -76,6 +76,8 @@ def run(args: argparse.Namespace) -> int:
         gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
         strangers.watch(config.bootstrap, config.group, config.name)
         Collector(config, stop, watchdog, starts).run()
+    if stop.failed:
+        return 1
     starts.progress()  # stopped because it was asked to
     return 0
 
@@ -108,6 +110,7 @@ class Collector:
         self.consumer: Consumer = clients.consumer(
             config.consumer,
             config.bootstrap,
+            stop=stop,
             group_id=config.group,
             group_instance_id=f"{config.name}-{config.instance}",
             on_commit=self.committed,

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaError, Message, Producer, TopicPartition
 
-from tests.unit.kafka_base import Kafka
+from standfast.supervision import Stop, Unread, Watchdog
+from tests.unit.kafka_base import OFFSET_FETCH, Kafka
 
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "inventory" / "scripts" / "large_trades.py"
@@ -28,6 +29,18 @@ def kafka() -> Producer:
     return Kafka().producer
 
 
+def given(bootstrap: str, state: Path) -> dict[str, str]:
+    """What the unit tells the script."""
+    return {
+        "STANDFAST_BOOTSTRAP": bootstrap,
+        "STANDFAST_TOPICS": "trades",
+        "STANDFAST_CONSUMER": str(ROOT / "consumers/standfast/settings/consumer.properties"),
+        "STANDFAST_NAME": "large-trades",
+        "STANDFAST_INSTANCE": "kafka1",
+        "STANDFAST_STATE": str(state),
+    }
+
+
 def test_it_says_large_trades_and_goes_on_after_a_record_that_is_none(
     kafka: Producer, tmp_path: Path
 ) -> None:
@@ -40,12 +53,7 @@ def test_it_says_large_trades_and_goes_on_after_a_record_that_is_none(
     environment = {
         **os.environ,
         "PYTHONPATH": str(ROOT / "consumers"),
-        "STANDFAST_BOOTSTRAP": f"{broker.host}:{broker.port}",
-        "STANDFAST_TOPICS": "trades",
-        "STANDFAST_CONSUMER": str(ROOT / "consumers/standfast/settings/consumer.properties"),
-        "STANDFAST_NAME": "large-trades",
-        "STANDFAST_INSTANCE": "kafka1",
-        "STANDFAST_STATE": str(state),
+        **given(f"{broker.host}:{broker.port}", state),
     }
     said = tmp_path / "said"
     with said.open("wb") as output:
@@ -77,3 +85,20 @@ def test_a_damaged_record_is_read_again_and_nothing_behind_it_counts_as_done() -
     found = runpy.run_path(str(SCRIPT))["readable"](seeks, [good[0], damaged, *good[1:]])
     assert found == [good[0], good[2]]
     assert [(p.partition, p.offset) for p in seeks] == [(0, 1)]
+
+
+def test_it_ends_if_its_partitions_are_never_read(tmp_path, monkeypatch, capsys) -> None:
+    kafka = Kafka(trades=1)
+    kafka.refuse(KafkaError.NOT_COORDINATOR, request=OFFSET_FETCH)
+    for name, value in given(kafka.bootstrap, tmp_path).items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setattr(Unread, "REPORT_MS", 100)
+    monkeypatch.setattr(Stop, "install", lambda self: self)
+    deadline = time.monotonic() + 20
+
+    def in_time(*_: object) -> None:
+        assert time.monotonic() < deadline, "it holds its partition, and reads nothing"
+
+    monkeypatch.setattr(Watchdog, "progress", in_time)
+    runpy.run_path(str(SCRIPT))["main"]()
+    assert "trades/0: assigned, and never read" in capsys.readouterr().err

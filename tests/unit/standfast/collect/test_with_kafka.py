@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -12,8 +13,8 @@ from standfast.collect import collector as collect
 from standfast.collect import standstill
 from standfast.collect.config import load
 from standfast.sinks.sqlite import SqliteSink
-from standfast.supervision import Starts, Stop, Watchdog
-from tests.unit.kafka_base import Kafka, until
+from standfast.supervision import Starts, Stop, Unread, Watchdog
+from tests.unit.kafka_base import OFFSET_FETCH, Kafka, until
 from tests.unit.standfast.collect.test_collector import FakeIds
 
 
@@ -142,3 +143,26 @@ def test_partitions_that_come_back_after_a_wait_for_the_sink_are_read_on(
     kafka.send("trades", b"one", partition=ours()[0].partition)
     until(lambda: other.consume(1, 0.05) or consumer.consume(1, 0.05), "it reads on")
     other.close()
+
+
+def test_a_collector_whose_coordinator_moved_during_the_assignment_fails_and_reads_after_a_restart(
+    kafka: Kafka, collector: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
+) -> None:
+    """The collector asks for the committed offsets, and then the library, which gives up."""
+    monkeypatch.setattr(Unread, "REPORT_MS", 100)
+    monkeypatch.setattr(Stop, "install", lambda self: self)
+    monkeypatch.setattr(collect.strangers, "watch", lambda *_: None)
+    kafka.send("trades", b"one")
+    kafka.refuse(*[KafkaError.NOT_COORDINATOR] * 2, request=OFFSET_FETCH)
+    deadline = time.monotonic() + 20
+
+    def in_time(*_: object) -> None:
+        assert time.monotonic() < deadline, "it holds its partitions, and reads nothing"
+
+    monkeypatch.setattr(Watchdog, "progress", in_time)
+    assert collect.run(SimpleNamespace(config=tmp_path / "collector.toml")) == 1
+    said = capsys.readouterr().err
+    assert "Not coordinator" in said
+    assert "trades/0, trades/1: assigned, and never read" in said
+    collector.until(lambda: collector.keeper.counts["new"] == 1)
+    assert not collector.stop.failed
