@@ -48,6 +48,16 @@ consumers/standfast/feed/sender.py:
       text: if size > self._limit
       becomes: if False
 
+consumers/standfast/feed/cut_off.py:
+  tests: [standfast/feed/test_cut_off]
+  without:
+    - why: A feed leaves a broker that is cut off from the others.
+      text: held.shutdown(socket.SHUT_RDWR)
+      becomes: pass
+    - why: A broker that has just started disowns no other.
+      text: ' if answer.brokers]'
+      becomes: ']'
+
 consumers/standfast/feed/holdback.py:
   tests: [standfast/feed/test_holdback]
   without:

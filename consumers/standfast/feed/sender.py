@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import UserError
+from standfast.feed.cut_off import CutOff
 from standfast.feed.holdback import ANY, Holdback
 from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
 from standfast.records import LARGEST_RECORD
@@ -105,6 +106,7 @@ class Sender:
         self._broken = False  # the producer has stopped
         self._lock = threading.Lock()  # held while a record is handed to the producer
         self._held = Holdback(settings.get("partitioner", "consistent_random"))
+        self._cut_off = CutOff(bootstrap)
         self._producer = self._new_producer()
         self._partitions = 0  # as `_survey` found it
         # Not before the first record: asking for a topic may create it.
@@ -209,6 +211,7 @@ class Sender:
             reports, self._reports = self._reports, []
             self._served.notify_all()
         batch = Acknowledged(reports) if reports else None
+        self._cut_off.look(bool(self._flying) and not reports)
         if self._held.due and not self._again and not self._broken:
             with self._lock:
                 self._release()

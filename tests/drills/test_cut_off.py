@@ -1,0 +1,43 @@
+"""A broker that clients reach, and no other machine does, leads all that a feed writes to."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from standfastctl.drills.faults import cuts
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.judge import checker, history, readback
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import now
+from tests.drills.own_topic import topic
+from tests.lab.conftest import Figure
+
+pytestmark = pytest.mark.drill
+
+
+def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
+    ground: Ground, figure: Figure, tmp_path: Path
+) -> None:
+    cluster = ground.cluster
+    leader, replicas = next(iter(cluster.hosts)), [h.broker_id for h in cluster.hosts.values()]
+    others = [machine.address for name, machine in cluster.voters.items() if name != leader]
+    with (
+        topic(cluster, "one-leader", replicas[:3], min_insync_replicas="2") as name,
+        Stream(cluster, tmp_path / name, topic=name, rate=100) as stream,
+    ):
+        stream.start()
+        stream.calm()
+        with stream.fault("the only leader is cut off"):
+            ground.run(leader, cuts.between(others))
+            try:
+                stream.flows(90, since=now() + 1000)  # not what was under way at the cut
+            finally:
+                ground.run(leader, "nft delete table inet drill")
+        ground.in_sync()
+        assert stream.stop()
+        figure("a feed's only leader is cut off: its pause", stream.faults[0].acknowledged.longest)
+        readback.write(cluster, name, stream.feed, stream.folder)
+        found = history.load(stream.folder)
+        assert checker.lost(found) == checker.twice(found) == []
