@@ -43,7 +43,8 @@ class CutOff:
         elif time.monotonic() - self._since >= STALL_SECONDS and not self._asking.is_alive():
             self._since = None
             self._asking = threading.Thread(target=self._leave, name="cut-off", daemon=True)
-            self._asking.start()
+            with suppress(RuntimeError):  # no thread to be had: the sender must go on
+                self._asking.start()
 
     def _leave(self) -> None:
         # No such name just now, an unreadable identity, or Python exits and refuses threads.

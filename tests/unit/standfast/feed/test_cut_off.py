@@ -90,3 +90,18 @@ def test_other_connections_and_the_locks_of_files_stay_as_they_are(tmp_path):
             [sys.executable, "-c", take, locked.name], capture_output=True, check=False
         )
         assert b"BlockingIOError" in tried.stderr
+
+
+def test_a_process_that_gets_no_thread_goes_on_and_tries_again(monkeypatch):
+    tried = []
+
+    def refuse(thread):
+        tried.append(thread)
+        raise RuntimeError("can't create new thread at interpreter shutdown")
+
+    monkeypatch.setattr(cut_off, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(cut_off.threading.Thread, "start", refuse)
+    watch = cut_off.CutOff(["a"])
+    for _ in range(4):
+        watch.look(True)
+    assert len(tried) == 2
