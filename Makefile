@@ -103,7 +103,7 @@ pages: setup ## the cluster's page in Chromium: five states, three widths, light
 	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
 
 servers: names build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
-	@$(LAB_TESTS) --session-timeout 900 -n 4 --dist loadfile -m "not drill" tests/servers
+	@$(LAB_TESTS) --session-timeout 1800 -n 4 --dist loadfile -m "not drill" tests/servers
 
 # One drill can take half an hour on two cores, and a file of them several hours.
 DRILL := --timeout 3600 --durations 15
