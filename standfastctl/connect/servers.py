@@ -8,13 +8,17 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients, deadlines
+from standfast.supervision import turns
 from standfastctl.cluster.model import Cluster
+from standfastctl.errors import RemoteError
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Producer
     from confluent_kafka.admin import AdminClient
 
     from standfast.servers.topic_log import TopicLog
+
+AGREE = 30.0  # seconds for all brokers to hear of a new leader
 
 
 def measure(cluster: Cluster) -> None:
@@ -90,9 +94,37 @@ def topic_log(
 ) -> TopicLog:
     """Return a topic's records, to be read once; `more` are further fields of TopicLog. With
     "read_uncommitted" they include open and aborted transactions, and the records behind them.
+    Raises RemoteError if the brokers disagree on a leader.
     """
     from standfast.servers.topic_log import TopicLog
 
+    _agree_on_leaders(cluster, topic)
     group, ends = "standfast-reading", "true"
     reading = consumer(cluster, group, enable_partition_eof=ends, isolation_level=isolation)
     return TopicLog(reading, topic, seconds, since, until, **more)
+
+
+def _agree_on_leaders(cluster: Cluster, topic: str) -> None:
+    """Wait until the brokers that answer name the same leaders. One that is cut off from the others
+    still serves its log as the leader, and a reader would take its old end for the log's.
+    """
+    from standfast.servers import questions
+
+    brokers = {name: cluster.brokers[name] for name in cluster.there(cluster.hosts)}
+    for _ in turns(AGREE, 0.5):
+        views = questions.each(questions.kafka_partitions, brokers, deadlines.CONNECT)
+        leaders: dict[str, dict[str, int]] = {}
+        for host, view in views.items():
+            for name, partition in view.items():
+                if name.rpartition("-")[0] == topic:
+                    leaders.setdefault(name, {})[host] = partition.leader
+        disputed = [name for name, named in leaders.items() if len(set(named.values())) > 1]
+        if not disputed:
+            return
+    said = ", ".join(f"{host} says {leader}" for host, leader in leaders[disputed[0]].items())
+    raise RemoteError(
+        f"kafka: the brokers disagree on which of them leads {disputed[0]} ({said}), "
+        "so its end is not known",
+        "standfastctl status shows which broker is cut off: fix its network, or run "
+        "`systemctl stop kafka` there. Then run this command again",
+    )

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from standfastctl.drills.fab import fab
 from standfastctl.drills.faults import cuts
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import checker, history, readback
@@ -27,12 +28,14 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
         topic(cluster, "one-leader", replicas[:3], min_insync_replicas="2") as name,
         Stream(cluster, tmp_path / name, topic=name, rate=100) as stream,
     ):
+        replay = ("refill", "--topic", name, "--since", "1h", "--into", str(tmp_path / "replay"))
         stream.start()
         stream.calm()
         with stream.fault("the only leader is cut off"):
             ground.run(leader, cuts.between(others))
             try:
                 stream.flows(90, since=now() + 1000)  # not what was under way at the cut
+                refused = fab(cluster.path, *replay)  # the old leader's log ends at the cut
             finally:
                 ground.run(leader, "nft delete table inet drill")
         ground.in_sync()
@@ -41,3 +44,6 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
         readback.write(cluster, name, stream.feed, stream.folder)
         found = history.load(stream.folder)
         assert checker.lost(found) == checker.twice(found) == []
+        assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
+        assert fab(cluster.path, *replay).code == 0
+        assert len((tmp_path / "replay").read_text().splitlines()) == stream.acknowledged

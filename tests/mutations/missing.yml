@@ -1,5 +1,12 @@
 # What finds the records that are missing, and brings exactly those.
 
+standfastctl/connect/servers.py:
+  tests: [connect/test_topic_log]
+  without:
+    - why: A deposed leader's log does not pass for the whole log.
+      text: _agree_on_leaders(cluster, topic)
+      becomes: pass
+
 consumers/standfast/servers/topic_log.py:
   tests: [standfast/servers/test_topic_log, standfast/audit/test_audit, standfast/audit/test_missed]
   without:

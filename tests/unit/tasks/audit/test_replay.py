@@ -18,7 +18,7 @@ from standfast import clients
 from standfast.audit.audit import MARGIN
 from standfast.errors import Failure, UserError
 from standfast.feed import sender
-from standfast.servers import topic_log
+from standfast.servers import questions, topic_log
 from standfast.servers.topic_log import TopicLog
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
@@ -160,6 +160,7 @@ def made(monkeypatch: pytest.MonkeyPatch) -> Made:
     for door in (connect, connect.servers):
         monkeypatch.setattr(door, "consumer", made.consumer)
     monkeypatch.setattr(connect, "admin", made.admin)
+    monkeypatch.setattr(questions, "kafka_partitions", lambda *_: {})
     monkeypatch.setattr(clients, "producer", lambda *_, **__: made.producer)
     monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
     monkeypatch.setattr(auditing, "moment", lambda option, text: int(text) if text else None)
@@ -400,7 +401,7 @@ def test_the_producer_acknowledges_at_every_copy(
 def test_on_a_cluster_that_is_no_lab_somebody_has_to_say_yes(
     made: Made, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    real = SimpleNamespace(is_lab=False, bootstrap="127.0.0.1:1")
+    real = SimpleNamespace(is_lab=False, bootstrap="127.0.0.1:1", hosts={}, there=dict)
     monkeypatch.setattr(connect, "begin", lambda doing: real)
     monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: False))
     assert run("topic:copies") == 2
