@@ -7,6 +7,7 @@ line what it acts on, and enters the lab's network where the hosts are a lab's.
 from standfastctl.connect.inventory import VOTERS, WITHOUT, begin, cluster, moving
 from standfastctl.connect.servers import (
     admin,
+    agree_on_leaders,
     consumer,
     measure,
     producer,
@@ -37,6 +38,7 @@ __all__ = [
     "VOTERS",
     "WITHOUT",
     "admin",
+    "agree_on_leaders",
     "anew",
     "answered_since",
     "begin",

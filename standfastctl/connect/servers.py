@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import threading
+from collections.abc import Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -98,15 +99,16 @@ def topic_log(
     """
     from standfast.servers.topic_log import TopicLog
 
-    _agree_on_leaders(cluster, topic)
+    agree_on_leaders(cluster, [topic])
     group, ends = "standfast-reading", "true"
     reading = consumer(cluster, group, enable_partition_eof=ends, isolation_level=isolation)
     return TopicLog(reading, topic, seconds, since, until, **more)
 
 
-def _agree_on_leaders(cluster: Cluster, topic: str) -> None:
+def agree_on_leaders(cluster: Cluster, topics: Collection[str]) -> None:
     """Wait until the brokers that answer name the same leaders. One that is cut off from the others
     still serves its log as the leader, and a reader would take its old end for the log's.
+    Raises RemoteError after AGREE seconds.
     """
     from standfast.servers import questions
 
@@ -116,7 +118,7 @@ def _agree_on_leaders(cluster: Cluster, topic: str) -> None:
         leaders: dict[str, dict[str, int]] = {}
         for host, view in views.items():
             for name, partition in view.items():
-                if name.rpartition("-")[0] == topic:
+                if name.rpartition("-")[0] in topics:
                     leaders.setdefault(name, {})[host] = partition.leader
         disputed = [name for name, named in leaders.items() if len(set(named.values())) > 1]
         if not disputed:
@@ -126,5 +128,5 @@ def _agree_on_leaders(cluster: Cluster, topic: str) -> None:
         f"kafka: the brokers disagree on which of them leads {disputed[0]} ({said}), "
         "so its end is not known",
         "standfastctl status shows which broker is cut off: fix its network, or run "
-        "`systemctl stop kafka` there. Then run this command again",
+        "`systemctl kill --signal=KILL kafka` there. Then run this command again",
     )

@@ -1,17 +1,19 @@
-"""A broker that clients reach, and no other machine does, leads all that a feed writes to."""
+"""A broker that is cut off from the voters still answers clients as the leader."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
+from standfast.feed.cut_off import disowned
 from standfastctl.drills.fab import fab
 from standfastctl.drills.faults import cuts
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import checker, history, readback
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.wait import now
+from standfastctl.drills.wait import now, wait_until
 from tests.drills.own_topic import topic
 from tests.lab.conftest import Figure
 
@@ -47,3 +49,24 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
         assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
         assert fab(cluster.path, *replay).code == 0
         assert len((tmp_path / "replay").read_text().splitlines()) == stream.acknowledged
+
+
+def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Ground) -> None:
+    cluster, stream = ground.cluster, ground.stream
+    host, ports = next(iter(cluster.hosts)), (cluster.ports.zookeeper, cluster.ports.controller)
+    audit = ("audit", "--collector", "collector", "--since", "1m")
+    stream.whole(elect=True)
+    with stream.fault("a broker reaches no voter"):
+        ground.run(host, cuts.rules([], [f"tcp dport {port} drop" for port in ports]))
+        try:
+            wait_until(lambda: disowned(cluster.bootstrap.split(",")), 90, "its session to end")
+            stream.flows(90)
+            refused = fab(cluster.path, *audit)
+            assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
+            assert f"kafka on {host}" in fab(cluster.path, "status").text
+            ground.run(host, re.findall("`(.+?)`", " ".join(refused.text.split()))[-1])
+            again = fab(cluster.path, *audit)
+            assert again.code == 0, again.text
+        finally:
+            ground.run(host, "nft delete table inet drill")
+    ground.in_sync()

@@ -4,7 +4,14 @@ standfastctl/connect/servers.py:
   tests: [connect/test_topic_log]
   without:
     - why: A deposed leader's log does not pass for the whole log.
-      text: _agree_on_leaders(cluster, topic)
+      text: agree_on_leaders(cluster, [topic])
+      becomes: pass
+
+standfastctl/tasks/audit/audit.py:
+  tests: [connect/test_topic_log]
+  without:
+    - why: An audit of a deposed leader's log does not pass for a whole one.
+      text: connect.agree_on_leaders(cluster, [asked.topic] if asked.topic else kept)
       becomes: pass
 
 consumers/standfast/servers/topic_log.py:

@@ -1,22 +1,7 @@
 """`fab audit`: is each record of the log in the sinks? Changes nothing but its own metrics.
 
 The audit asks every host that keeps a part of a sink (SQLite), or the first that answers
-(PostgreSQL). With --json it prints one object:
-
-    {"cluster", "good", "collectors": {name: {
-        "unasked": {host: why}, "new": [host],
-        "partitions": [{"topic", "partition", "first", "records", "complaint", "missing", "waiting",
-                        "changed", "stray", "gone", "dead", "cut", "several": [[first, last]],
-                        "times": [[first, last]],         of the missing ranges, Unix ms, or null
-                        "reasons": {kind: records},       of the dead letters
-                        "open": null or {"offset", "since", "behind"}}]}},
-     "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]},
-     "spools": [{"source": producer or file, "feed", "topic", "collector",
-                 "spooled", "stored", "dead", "waiting", "set_aside", "damaged", "dismissed",
-                 "in_log", "missing", "unchecked": [[first, last]]}],
-     "spools_unread": [why], "producers_left_out": [name]}
-
-standfast.audit.together and standfast.audit.account explain each key.
+(PostgreSQL).
 """
 
 from __future__ import annotations
@@ -26,7 +11,7 @@ import re
 import shlex
 import time
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, TypeVar
@@ -42,8 +27,9 @@ from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
 from standfastctl.cluster.model import Cluster, Promise
 from standfastctl.cluster.roll.commands import tool
 from standfastctl.tasks.audit import spools
+from standfastctl.tasks.audit.as_json import as_object
 from standfastctl.tasks.audit.noted import note
-from standfastctl.tasks.audit.screen import Found, show, times
+from standfastctl.tasks.audit.screen import Found, show
 
 SECONDS = 600.0  # for one host to read a small log, and its part of the sink
 PARTITION = 0.2  # seconds more for each partition: its first fetch
@@ -191,9 +177,13 @@ def moment(option: str, text: str) -> int | None:
 
 
 def ask(cluster: Cluster, name: str, asked: Asked) -> Audit:
-    """Audit one collector on all hosts that keep a part of its sink."""
+    """Audit one collector on all hosts that keep a part of its sink. Raises RemoteError if the
+    brokers disagree on a leader.
+    """
+    kept = cluster.collectors[name].topics
+    connect.agree_on_leaders(cluster, [asked.topic] if asked.topic else kept)
     line = command(cluster, name, "audit", asked.options())
-    topics = [cluster.topics[topic] for topic in cluster.collectors[name].topics]
+    topics = [cluster.topics[topic] for topic in kept]
     more = sum(topic.partitions * PARTITION + (topic.size or 0) / SLOWEST for topic in topics)
     seconds = patience(cluster.promise, asked) + more
     answers = printed(cluster, name, line, seconds)
@@ -257,42 +247,3 @@ def command(cluster: Cluster, name: str, what: str, options: str) -> str:
     program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
     line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()
     return tool(line)
-
-
-# --- what is printed ---
-
-
-def as_object(found: Found) -> dict[str, Any]:
-    """What --json prints."""
-    names = ("missing", "waiting", "changed", "stray", "gone", "dead", "cut", "several")
-    ledger = {"feed": found.ledger, "acknowledged": found.acknowledged,
-              "missing": found.unlogged.pairs()}  # fmt: skip
-    return {
-        "cluster": found.cluster.name,
-        "good": found.code == 0,
-        "collectors": {
-            name: {
-                "unasked": dict(audit.unasked),
-                "new": list(audit.new),
-                "partitions": [
-                    {
-                        "topic": p.topic,
-                        "partition": p.number,
-                        "first": p.first,
-                        "records": len(p.log),
-                        "complaint": p.complaint,
-                        **{what: getattr(p, what).pairs() for what in names},
-                        "times": times(found.cluster, p),
-                        "reasons": {kind: len(of) for kind, of in p.reasons.items()},
-                        "open": asdict(p.open) if p.open else None,
-                    }
-                    for p in audit.partitions
-                ],
-            }
-            for name, audit in found.audits.items()
-        },
-        "ledger": ledger if found.ledger else None,
-        "spools": [one.as_json() for one in found.spools.followed],
-        "spools_unread": list(found.spools.unread),
-        "producers_left_out": list(found.spools.left_out),
-    }

@@ -6,6 +6,7 @@ from standfast import supervision
 from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.errors import RemoteError
+from standfastctl.tasks.audit import audit
 from tests.unit.clock_base import Clock
 from tests.unit.verify_base import lab
 
@@ -18,7 +19,7 @@ def waited(monkeypatch):
     monkeypatch.setattr(supervision, "time", clock)
     monkeypatch.setattr(connect.servers, "consumer", lambda *_, **__: clock.now - began)
 
-    def read(view):
+    def read(view, reader=lambda cluster: connect.topic_log(cluster, "trades", 60).consumer):
         def answer(address, _timeout):
             first = address == cluster.brokers["kafka1"]
             leaders = view(clock.now - began) if first else {"trades-0": 2, "trades-eu-0": 2}
@@ -27,7 +28,7 @@ def waited(monkeypatch):
             return {name: questions.Partition(leader, (), ()) for name, leader in leaders.items()}
 
         monkeypatch.setattr(questions, "kafka_partitions", answer)
-        return connect.topic_log(cluster, "trades", 60).consumer
+        return reader(cluster)
 
     return read
 
@@ -35,6 +36,13 @@ def waited(monkeypatch):
 def test_a_broker_that_still_names_itself_the_leader_stops_the_reading(waited):
     with pytest.raises(RemoteError, match=r"trades-0 .kafka1 says 1, kafka2 says 2, kafka3 says 2"):
         waited(lambda _: {"trades-0": 1})
+
+
+@pytest.mark.parametrize("topic", ["", "trades"])
+def test_it_stops_the_hosts_audits_too(waited, monkeypatch, topic):
+    monkeypatch.setattr(connect, "run", lambda *_: '{"partitions": []}')
+    with pytest.raises(RemoteError, match="disagree on which of them leads trades-0"):
+        waited(lambda _: {"trades-0": 1}, lambda cluster: audit.audit(cluster, topic=topic))
 
 
 def test_the_reader_is_made_once_it_has_heard_of_the_new_leader(waited):

@@ -19,7 +19,7 @@ from standfast.ranges import Ranges
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect, tasks
 from standfastctl.queries import producers
-from standfastctl.tasks.audit import audit, noted, screen, spools
+from standfastctl.tasks.audit import as_json, audit, noted, screen, spools
 from tests.unit.spools_base import answer, state
 from tests.unit.standfast.audit.test_missed import bring, broker, config, kafka  # noqa: F401
 from tests.unit.verify_base import lab
@@ -45,7 +45,7 @@ class Stream:
         patch.setattr(connect, "run", self._run)
         patch.setattr(producers, "relay", lambda *_: self.answer)
         patch.setattr(screen, "times", lambda *_: [])
-        patch.setattr(audit, "times", lambda *_: [])
+        patch.setattr(as_json, "times", lambda *_: [])
         patch.setattr(
             connect,
             "consumer",

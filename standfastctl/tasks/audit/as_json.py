@@ -1,0 +1,60 @@
+"""The object that `standfastctl audit --json` prints:
+
+    {"cluster", "good", "collectors": {name: {
+        "unasked": {host: why}, "new": [host],
+        "partitions": [{"topic", "partition", "first", "records", "complaint", "missing", "waiting",
+                        "changed", "stray", "gone", "dead", "cut", "several": [[first, last]],
+                        "times": [[first, last]],         of the missing ranges, Unix ms, or null
+                        "reasons": {kind: records},       of the dead letters
+                        "open": null or {"offset", "since", "behind"}}]}},
+     "ledger": null or {"feed", "acknowledged", "missing": [[first, last]]},
+     "spools": [{"source": producer or file, "feed", "topic", "collector",
+                 "spooled", "stored", "dead", "waiting", "set_aside", "damaged", "dismissed",
+                 "in_log", "missing", "unchecked": [[first, last]]}],
+     "spools_unread": [why], "producers_left_out": [name]}
+
+standfast.audit.together and standfast.audit.account explain each key.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import Any
+
+from standfastctl.tasks.audit.screen import Found, times
+
+
+def as_object(found: Found) -> dict[str, Any]:
+    """What --json prints."""
+    names = ("missing", "waiting", "changed", "stray", "gone", "dead", "cut", "several")
+    ledger = {"feed": found.ledger, "acknowledged": found.acknowledged,
+              "missing": found.unlogged.pairs()}  # fmt: skip
+    return {
+        "cluster": found.cluster.name,
+        "good": found.code == 0,
+        "collectors": {
+            name: {
+                "unasked": dict(audit.unasked),
+                "new": list(audit.new),
+                "partitions": [
+                    {
+                        "topic": p.topic,
+                        "partition": p.number,
+                        "first": p.first,
+                        "records": len(p.log),
+                        "complaint": p.complaint,
+                        **{what: getattr(p, what).pairs() for what in names},
+                        "times": times(found.cluster, p),
+                        "reasons": {kind: len(of) for kind, of in p.reasons.items()},
+                        "open": asdict(p.open) if p.open else None,
+                    }
+                    for p in audit.partitions
+                ],
+            }
+            for name, audit in found.audits.items()
+        },
+        "ledger": ledger if found.ledger else None,
+        "spools": [one.as_json() for one in found.spools.followed],
+        "spools_unread": list(found.spools.unread),
+        "producers_left_out": list(found.spools.left_out),
+    }
