@@ -64,7 +64,7 @@ no-quorum:
   by: probe
   do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-writes-fail)
 away-HOST:
-  means: a machine is down, or its broker or voter does not answer; one more failure may stop writes
+  means: a machine is down, or its broker or voter does not answer or is cut off from the others; one more failure may stop writes
   after: 3 min
   by: probe
   do: "[power it on](two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, `standfastctl status` names the journal to read there"

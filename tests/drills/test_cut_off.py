@@ -20,6 +20,10 @@ from tests.lab.conftest import Figure
 pytestmark = pytest.mark.drill
 
 
+def outgoing(*ports: int) -> str:
+    return cuts.rules([], [f"tcp dport {port} drop" for port in ports])
+
+
 def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
     ground: Ground, figure: Figure, tmp_path: Path
 ) -> None:
@@ -53,11 +57,11 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
 
 def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Ground) -> None:
     cluster, stream = ground.cluster, ground.stream
-    host, ports = next(iter(cluster.hosts)), (cluster.ports.zookeeper, cluster.ports.controller)
+    host = next(iter(cluster.hosts))
     audit = ("audit", "--collector", "collector", "--since", "1m")
     stream.whole(elect=True)
     with stream.fault("a broker reaches no voter"):
-        ground.run(host, cuts.rules([], [f"tcp dport {port} drop" for port in ports]))
+        ground.run(host, outgoing(cluster.ports.zookeeper, cluster.ports.controller))
         try:
             wait_until(lambda: disowned(cluster.bootstrap.split(",")), 90, "its session to end")
             stream.flows(90)
@@ -69,4 +73,27 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
             assert again.code == 0, again.text
         finally:
             ground.run(host, "nft delete table inet drill")
+    ground.in_sync()
+
+
+def test_a_broker_and_a_voter_that_still_answer_raise_their_alarms(ground: Ground) -> None:
+    cluster, ports, since = ground.cluster, ground.cluster.ports, now() // 1000
+    first, *_, host = cluster.hosts
+    witness = next(name for name in cluster.witnesses if name != ground.voters.leader())
+
+    def logged(*lines: str) -> bool:
+        journal = ground.run(first, f"journalctl -u standfast-probe -p crit --since @{since}")
+        return all(line in journal for line in lines)
+
+    alarms = f"{host}: its broker answers, but", f"{witness}: its voter answers, but"
+    with ground.stream.fault("a broker and a voter reach no voter"):
+        try:
+            ground.run(host, outgoing(ports.zookeeper, ports.controller))
+            ground.run(witness, outgoing(ports.zookeeper_peer, ports.controller))
+            wait_until(lambda: logged(*alarms), 400, "both alarms", every=5)
+        finally:
+            for name in (host, witness):
+                ground.run(name, "nft delete table inet drill")
+    ends = f"over away-{host}", f"over away-{witness}"
+    wait_until(lambda: logged(*ends), 180, "both to end", every=5)
     ground.in_sync()

@@ -33,7 +33,7 @@ class Seen:
     None if any is unknown. `disks`: what is wrong with this machine's disks. `clock`: by how many
     seconds this machine's clock may be wrong. `weak`: the applications' unsafe topics.
     `outgrown`: the inventory's sizes that this machine's replicas exceed. Both are None if unknown.
-    `title` names the kind of voters.
+    `title` names the kind of voters. `unlisted`: brokers that answer, and that no other one lists.
     """
 
     me: str
@@ -47,6 +47,7 @@ class Seen:
     weak: Sequence[str] | None = None
     outgrown: Sequence[str] | None = None
     title: str = "ZooKeeper"
+    unlisted: tuple[str, ...] = ()
 
     def rank(self) -> int:
         """Return how many machines that answer come before this one."""
@@ -73,8 +74,8 @@ def no_quorum(seen: Seen) -> Found:
 
 
 def away(seen: Seen) -> Found:
-    """Report machines that are off, and servers that do not run. Returns None without a quorum:
-    this machine may be the one that is cut off.
+    """Report machines that are off, and servers that do not run or are cut off. Returns None
+    without a quorum: this machine may be the one that is cut off.
     """
     if not any(seen.voters.values()):
         return None
@@ -84,6 +85,10 @@ def away(seen: Seen) -> Found:
         silent += ["its broker"] if not seen.brokers.get(name, True) else []
         if silent:
             found[f"away-{name}"] = f"{name}: no answer from {' and '.join(silent)}"
+        elif name in seen.unlisted:
+            found[f"away-{name}"] = f"{name}: its broker answers, but the others count it as dead"
+        elif seen.voters.get(name) == "":
+            found[f"away-{name}"] = f"{name}: its voter answers, but is outside the quorum"
     return found
 
 

@@ -95,6 +95,7 @@ class Cluster(Turns):
             clock=clock(),
             outgrown=outgrown(host) if host.name in brokers else None,
             title=quorum.TITLE,
+            unlisted=tuple(name for name in host.ids if _unlisted(name, host.ids[name], brokers)),
         )
         own = {
             "probe_timestamp_seconds": time.time(),
@@ -132,6 +133,12 @@ def _brokers(host: Host, modes: Mapping[str, str]) -> tuple[dict[str, questions.
             alive = [n for n in host.brokers if n == host.name or host.ids.get(n) in own.brokers]
             return dict.fromkeys(alive, own), False
     return questions.each(questions.kafka_metadata, host.brokers, PEER), True
+
+
+def _unlisted(name: str, broker_id: int, views: Mapping[str, questions.Metadata]) -> bool:
+    """Whether a broker answers, and no other one lists it. A starting broker lists nobody."""
+    listed = {number for other, view in views.items() if other != name for number in view.brokers}
+    return name in views and bool(listed) and broker_id not in listed
 
 
 def outgrown(host: Host) -> list[str] | None:

@@ -175,6 +175,31 @@ def test_a_look_asks_every_server_and_an_answer_that_does_not_come_is_none() -> 
     assert partitions["trades-0"].leader > 0
 
 
+@pytest.mark.parametrize(
+    ("lists", "mode", "says"),
+    [
+        (["12", "12", "123"], "follower", "its broker answers, but the others count it as dead"),
+        (["12", "12", "13"], "follower", "its broker answers, but the others count it as dead"),
+        (["123", "123", "123"], "", "its voter answers, but is outside the quorum"),
+        (["", "", "123"], "follower", ""),
+    ],
+    ids=["broker", "cut off before kafka2 came", "voter", "the others start"],
+)
+def test_a_server_that_answers_and_is_cut_off_is_away(monkeypatch, lists, mode, says):
+    ids = dict(zip(HOSTS, (1, 2, 3), strict=True))
+    at = {name: f"127.0.0.1:{number}" for name, number in ids.items()}
+    views = [questions.Metadata(dict.fromkeys(map(int, one), ""), 1) for one in lists]
+    modes = ["leader", "follower", mode]
+    monkeypatch.setattr(questions, "zookeeper_mode", lambda to, _: modes[int(to[-1]) - 1])
+    monkeypatch.setattr(questions, "kafka_metadata", lambda to, _: views[int(to[-1]) - 1])
+    monkeypatch.setattr(questions, "kafka_partitions", lambda *_: {})
+    monkeypatch.setattr(cluster_seen, "asked", lambda *_: {})
+    found = cluster_seen.Cluster(
+        Host("kafka1", 2.0, {}, voters=at, brokers=at, ids=ids), list
+    ).look()
+    assert list(told(found, 5)) == ([(3, "away-kafka3", f"kafka3: {says}")] if says else [])
+
+
 def test_a_host_without_a_voter_asks_only_its_own_broker_while_two_voters_answer() -> None:
     kafka = Kafka()
     brokers = {"kafka1": "127.0.0.1:1", "kafka4": kafka.bootstrap}
