@@ -63,6 +63,7 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
     with stream.fault("a broker reaches no voter"):
         ground.run(host, outgoing(cluster.ports.zookeeper, cluster.ports.controller))
         try:
+            ground.run(host, "systemctl stop standfast-probe")  # it could kill the broker first
             wait_until(lambda: disowned(cluster.bootstrap.split(",")), 90, "its session to end")
             stream.flows(90)
             refused = fab(cluster.path, *audit)
@@ -72,7 +73,7 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
             again = fab(cluster.path, *audit)
             assert again.code == 0, again.text
         finally:
-            ground.run(host, "nft delete table inet drill")
+            ground.run(host, "nft delete table inet drill; systemctl start standfast-probe")
     ground.in_sync()
 
 
@@ -85,7 +86,9 @@ def test_a_broker_and_a_voter_that_still_answer_raise_their_alarms(ground: Groun
         journal = ground.run(first, f"journalctl -u standfast-probe -p crit --since @{since}")
         return all(line in journal for line in lines)
 
-    alarms = f"{host}: its broker answers, but", f"{witness}: its voter answers, but"
+    # On ZooKeeper its probe kills the broker after a minute, since its replicas stand still.
+    broker = "its broker answers, but" if cluster.metadata == "kraft" else ""
+    alarms = f"alarm away-{host}: {host}: {broker}", f"{witness}: its voter answers, but"
     with ground.stream.fault("a broker and a voter reach no voter"):
         try:
             ground.run(host, outgoing(ports.zookeeper, ports.controller))
