@@ -56,7 +56,8 @@ def _all(cluster: Cluster) -> Iterator[Grant]:
         if isinstance(consumer, Collector):
             # `make verify` sends its records through every collector.
             yield _may(cluster, name, "topic", cluster.canary.name, "read")
-            yield from _topics(cluster, name, [consumer.dead_letter], WRITES)
+            # A refill reads a dead letter there once the log has deleted its record.
+            yield from _topics(cluster, name, [consumer.dead_letter], (*WRITES, *READS))
         else:
             yield from _topics(cluster, name, consumer.writes, WRITES)
     for name, producer in cluster.producers.items():

@@ -109,6 +109,7 @@ def test_an_application_may_do_what_its_entry_needs(tmp_path: Path) -> None:
         ("topic", "trades", "read"),
         ("topic", "trades", "describe_configs"),
         ("topic", "standfast.canary", "read"),
+        ("topic", "trades.dead-letter", "read"),
         ("topic", "trades.dead-letter", "write"),
         ("topic", "trades.dead-letter", "describe_configs"),
     }

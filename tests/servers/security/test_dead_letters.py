@@ -1,0 +1,38 @@
+"""A collector's own rights suffice to bring its dead letters back."""
+
+from contextlib import closing
+
+from standfast import clients
+from standfast.audit.revive import letters, revive
+from standfast.collect.config import Config, SinkConfig
+from standfast.collect.dead_letters import DeadLetters
+from standfastctl.drills.wait import wait_until
+from tests.servers.security.conftest import PATIENCE
+from tests.unit.standfast.sinks.sinks_base import record
+
+
+def test_a_record_that_the_log_has_no_more_comes_from_the_dead_letter_topic(
+    secured, become, tmp_path
+):
+    become("collector")
+    config = Config(
+        name="collector",
+        group="collector",
+        instance="kafka1",
+        topics=["trades"],
+        dead_letter="trades.dead-letter",
+        canary=None,
+        bootstrap=secured.bootstrap.split(","),
+        state=tmp_path,
+        consumer=clients.default_settings("consumer"),
+        producer=clients.default_settings("producer"),
+        sink=SinkConfig("sqlite", tmp_path / "sink.db"),
+    )
+    dead = [(record(7, b"the only copy"), "refused")]  # no topic has its topic id
+    topic = DeadLetters(config.producer, config.bootstrap, config.dead_letter)
+    wait_until(lambda: topic.send(dead), PATIENCE, "the dead letter")
+    with closing(config.open_sink()) as sink:
+        sink.dead(dead, set())
+        assert revive(config).stored == 1
+        assert list(sink.rows('SELECT "offset", value FROM records')) == [(7, b"the only copy")]
+    assert letters(config) == {}
