@@ -79,8 +79,8 @@ under-min-isr:
   by: probe
   do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung and was killed, or was left alone because others do not answer either; or its replica fetcher stalled (a full disk kills that thread), and the broker was killed once for that
-  after: 12 s; 1 min for a stalled fetcher
+  means: a broker hung and was killed, or was left alone because others do not answer either; or its replicas stalled (a full disk kills the fetcher thread, and a broker that reaches no voter hears of no new leader), and the broker was killed once for that
+  after: 12 s; 1 min for stalled replicas
   by: probe
   do: run `standfastctl status`; the broker restarts by itself, but if others are down, bring them back first
 hang-zookeeper:

@@ -108,7 +108,8 @@ class Fetching(Turns):
             return
         what = f"{len(still)} copies of {self._server.unit} stand still ({', '.join(still[:3])})"
         if self._saying.now("end", "ended"):
-            alarm("hang-kafka", f"{what}, the thread that fetches them has died: {self._end(main)}")
+            why = "its fetcher thread has died, or it is cut off from the voters"
+            alarm("hang-kafka", f"{what}, {why}: {self._end(main)}")
         elif self._saying.now("still", "still"):
             alarm("hang-kafka", f"{what}, though it was restarted for that: journalctl -u kafka")
 
