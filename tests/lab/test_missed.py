@@ -18,6 +18,7 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
+from tests.drills.own_topic import send
 
 pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 HOLE = 40  # records
@@ -141,14 +142,17 @@ def stream(cluster: Cluster, deployed: object, tmp_path_factory: pytest.TempPath
     return stream
 
 
-def plant_in_warehouse(cluster: Cluster, feed: str) -> tuple[int, list[int]]:
-    """Take records out of PostgreSQL, one database for all hosts: their partition and offsets."""
+def in_warehouse(cluster: Cluster, query: str) -> str:
     sink = cluster.sinks["warehouse"]
     assert isinstance(sink, PostgresqlSink)
     (database,) = (n for n, d in cluster.databases.items() if d.address == sink.host)
-    query = HOLE_IN_WAREHOUSE.format(feed=feed, hole=HOLE)
     words = shlex.join(["psql", "-qtA", "-d", sink.database, "-c", query])
-    answer = connect.run(cluster, database, f"sudo -u postgres {words}")
+    return connect.run(cluster, database, f"sudo -u postgres {words}")
+
+
+def plant_in_warehouse(cluster: Cluster, feed: str) -> tuple[int, list[int]]:
+    """Take records out of PostgreSQL, one database for all hosts: their partition and offsets."""
+    answer = in_warehouse(cluster, HOLE_IN_WAREHOUSE.format(feed=feed, hole=HOLE))
     assert answer.strip(), "the warehouse holds not enough of one partition"
     number, first, last = json.loads(answer)
     assert last - first + 1 == HOLE
@@ -229,6 +233,27 @@ def test_the_last_minutes_of_the_log_are_replayed_into_a_file(
     assert again.returncode == 2
     assert "is there already" in again.stderr
     assert file.stat().st_size == size
+
+
+@pytest.mark.drill
+def test_a_dead_letter_comes_back_once_its_cause_is_gone(cluster: Cluster, tmp_path: Path) -> None:
+    refill = ("refill", "--dead-letters", "--collector", "archive", "--rate", "100")
+    in_warehouse(cluster, "ALTER TABLE records ADD CONSTRAINT no7 CHECK (sequence <> 7) NOT VALID")
+    try:
+        stream = send(cluster, tmp_path, "trades", 20)
+        stream.caught_up()
+        early = fab(*refill)
+    finally:
+        in_warehouse(cluster, "ALTER TABLE records DROP CONSTRAINT no7")
+
+    def held() -> list[int]:
+        query = f"SELECT count(*) FROM %s WHERE feed = '{stream.feed}' AND sequence = 7"
+        return [int(in_warehouse(cluster, query % table)) for table in ("dead_letters", "records")]
+
+    assert (early.returncode, held()) == (1, [1, 0]), early.stdout + early.stderr
+    done = fab(*refill)  # its exit code may tell of dead letters that other tests left
+    assert "1 dead letter brought back" in done.stdout, done.stdout + done.stderr
+    assert held() == [0, 1]
 
 
 def test_a_record_that_only_the_ledger_knows_is_caught(stream: Stream, tmp_path: Path) -> None:
