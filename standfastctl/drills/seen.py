@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from standfast.servers import questions
 from standfast.servers.ask_kafka import placed, words
 from standfastctl import connect
 from standfastctl.cluster.health import servers as health
@@ -60,6 +61,19 @@ class Brokers:
 
 def _count(found: Places) -> int:
     return sum(map(len, found.values()))
+
+
+def dissent(cluster: Cluster) -> list[str]:
+    """Ask every broker for replicas that are out of sync. `Seen.brokers` asks any one, and one that
+    was cut off still shows the ISR from before the cut.
+    """
+    views = questions.each(questions.kafka_partitions, cluster.brokers, QUICK)
+    return [
+        f"{host} says that {name} is not in sync"
+        for host, view in views.items()
+        for name, partition in view.items()
+        if set(partition.replicas) - set(partition.isr)
+    ]
 
 
 class Seen:

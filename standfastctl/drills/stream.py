@@ -27,7 +27,7 @@ from standfastctl.drills import hosts
 from standfastctl.drills.history import pause
 from standfastctl.drills.load import Load
 from standfastctl.drills.result import Fault, InSink, Result, in_sink
-from standfastctl.drills.seen import Brokers, Seen
+from standfastctl.drills.seen import Brokers, Seen, dissent
 from standfastctl.drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfastctl.tasks.audit.audit import on_its_hosts
 from standfastctl.tasks.roll.dynamic import elect_preferred
@@ -97,7 +97,7 @@ class Stream(Load):
 
     def _in_sync(self) -> Brokers:
         brokers = self.seen.brokers()
-        if lacks := brokers.lacks():
+        if lacks := brokers.lacks() or dissent(self.cluster):
             raise NotYet(lacks[0])
         return brokers
 

@@ -13,7 +13,7 @@ from standfastctl.drills.faults import cuts
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import checker, history, readback
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.wait import now, wait_until
+from standfastctl.drills.wait import Overdue, now, wait_until
 from tests.drills.own_topic import topic
 from tests.lab.conftest import Figure
 
@@ -42,6 +42,9 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
             try:
                 stream.flows(90, since=now() + 1000)  # not what was under way at the cut
                 refused = fab(cluster.path, *replay)  # the old leader's log ends at the cut
+                for _ in range(10):  # each new client picks a broker at random
+                    with pytest.raises(Overdue):
+                        Stream(cluster, tmp_path / "asking").in_sync(1)
             finally:
                 ground.run(leader, "nft delete table inet drill")
         ground.in_sync()
