@@ -17,8 +17,7 @@ from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.wait import LONG, wait_until
-from tests.drills.own_topic import send
+from standfastctl.drills.wait import LONG, now, wait_until
 
 pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 HOLE = 40  # records
@@ -238,17 +237,24 @@ def test_the_last_minutes_of_the_log_are_replayed_into_a_file(
 @pytest.mark.drill
 def test_a_dead_letter_comes_back_once_its_cause_is_gone(cluster: Cluster, tmp_path: Path) -> None:
     refill = ("refill", "--dead-letters", "--collector", "archive", "--rate", "100")
-    in_warehouse(cluster, "ALTER TABLE records ADD CONSTRAINT no7 CHECK (sequence <> 7) NOT VALID")
+    name = f"letter{now()}"
+    seventh = f"feed LIKE '{name}%' AND sequence = 7"
+    in_warehouse(cluster, f"ALTER TABLE records ADD CONSTRAINT no7 CHECK (NOT ({seventh}))")
     try:
-        stream = send(cluster, tmp_path, "trades", 20)
-        stream.caught_up()
+        with Stream(cluster, tmp_path, rate=100, name=name) as stream:
+            stream.start()
+            wait_until(lambda: stream.acknowledged > 7, LONG, "eight acknowledgements")
+            assert stream.stop()
+            stream.caught_up()
         early = fab(*refill)
     finally:
         in_warehouse(cluster, "ALTER TABLE records DROP CONSTRAINT no7")
 
     def held() -> list[int]:
-        query = f"SELECT count(*) FROM %s WHERE feed = '{stream.feed}' AND sequence = 7"
-        return [int(in_warehouse(cluster, query % table)) for table in ("dead_letters", "records")]
+        return [
+            int(in_warehouse(cluster, f"SELECT count(*) FROM {table} WHERE {seventh}"))
+            for table in ("dead_letters", "records")
+        ]
 
     assert (early.returncode, held()) == (1, [1, 0]), early.stdout + early.stderr
     done = fab(*refill)  # its exit code may tell of dead letters that other tests left
