@@ -65,9 +65,8 @@ def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     if not seen.by or not serves(seen):
         return []
     what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
-    return [
-        Cause(what, f"for standfastctl roll and standfastctl audit {open_ports(cluster)}", "full")
-    ]
+    remedy = f"for standfastctl roll, verify, backup and audit {open_ports(cluster)}"
+    return [Cause(what, remedy, "full")]
 
 
 def securing(seen: Snapshot) -> list[Cause]:

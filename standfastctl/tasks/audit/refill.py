@@ -99,8 +99,6 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     good = True
     with ending("refill", "the same command"):
         for name in names:
-            of = cluster.collectors[name]
-            connect.agree_on_leaders(cluster, [*of.topics, of.dead_letter])
             line = auditing.command(cluster, name, "refill", options)
             for host, answer in auditing.printed(cluster, name, line).items():
                 if isinstance(answer, OSError):

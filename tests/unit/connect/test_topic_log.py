@@ -6,7 +6,7 @@ from standfast import supervision
 from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.errors import RemoteError
-from standfastctl.tasks.audit import audit, refill
+from standfastctl.tasks.audit import audit
 from tests.unit.clock_base import Clock
 from tests.unit.verify_base import lab
 
@@ -43,14 +43,6 @@ def test_it_stops_the_hosts_audits_too(waited, monkeypatch, topic):
     monkeypatch.setattr(connect, "run", lambda *_: '{"partitions": []}')
     with pytest.raises(RemoteError, match="disagree on which of them leads trades-0"):
         waited(lambda _: {"trades-0": 1}, lambda cluster: audit.audit(cluster, topic=topic))
-
-
-def test_no_dead_letter_is_called_lost_for_lying_behind_its_end(waited, monkeypatch, capsys):
-    monkeypatch.setattr(connect, "begin", lambda _: lab())
-    monkeypatch.setattr(connect, "run", lambda *_: '{"stored":0, "seen":0, "left":1, "unfit":{}}')
-    with pytest.raises(SystemExit):
-        waited(lambda _: {"trades-0": 1}, lambda _: refill.dead_letters("", "", False, 0, True))
-    assert "disagree on which of them leads trades-0" in capsys.readouterr().err
 
 
 def test_the_reader_is_made_once_it_has_heard_of_the_new_leader(waited):

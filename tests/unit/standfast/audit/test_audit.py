@@ -395,7 +395,6 @@ def hosts(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
 
     monkeypatch.setattr(connect, "begin", lambda doing: lab())
     monkeypatch.setattr(connect, "run", run)
-    monkeypatch.setattr(connect, "agree_on_leaders", lambda *_: None)
     return answers
 
 
