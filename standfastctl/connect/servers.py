@@ -9,7 +9,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients, deadlines
-from standfast.supervision import turns
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import RemoteError
 
@@ -18,8 +17,6 @@ if TYPE_CHECKING:
     from confluent_kafka.admin import AdminClient
 
     from standfast.servers.topic_log import TopicLog
-
-AGREE = 30.0  # seconds for all brokers to hear of a new leader
 
 
 def measure(cluster: Cluster) -> None:
@@ -106,27 +103,11 @@ def topic_log(
 
 
 def agree_on_leaders(cluster: Cluster, topics: Collection[str]) -> None:
-    """Wait until the brokers that answer name the same leaders. One that is cut off from the others
-    still serves its log as the leader, and a reader would take its old end for the log's.
-    Raises RemoteError after AGREE seconds.
+    """Wait until the brokers that answer name the same leaders, or raise RemoteError. The control
+    node may reach both sides of a cut that no host sees across.
     """
-    from standfast.servers import questions
+    from standfast.servers import leaders
 
     brokers = {name: cluster.brokers[name] for name in cluster.there(cluster.hosts)}
-    for _ in turns(AGREE, 0.5):
-        views = questions.each(questions.kafka_partitions, brokers, deadlines.CONNECT)
-        leaders: dict[str, dict[str, int]] = {}
-        for host, view in views.items():
-            for name, partition in view.items():
-                if name.rpartition("-")[0] in topics:
-                    leaders.setdefault(name, {})[host] = partition.leader
-        disputed = [name for name, named in leaders.items() if len(set(named.values())) > 1]
-        if not disputed:
-            return
-    said = ", ".join(f"{host} says {leader}" for host, leader in leaders[disputed[0]].items())
-    raise RemoteError(
-        f"kafka: the brokers disagree on which of them leads {disputed[0]} ({said}), "
-        "so its end is not known",
-        "standfastctl status shows which broker is cut off: fix its network, or run "
-        "`systemctl kill --signal=KILL kafka` there. Then run this command again",
-    )
+    if what := leaders.dispute(brokers, topics):
+        raise RemoteError(f"kafka: {what}", leaders.REMEDY)

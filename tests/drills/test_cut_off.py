@@ -14,6 +14,7 @@ from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import checker, history, readback
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import Overdue, now, wait_until
+from standfastctl.tasks.audit.audit import command
 from tests.drills.own_topic import topic
 from tests.lab.conftest import Figure
 
@@ -71,6 +72,8 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
             stream.flows(90)
             refused = fab(cluster.path, *audit)
             assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
+            with pytest.raises(OSError, match="the brokers disagree"):  # as behind a jump host
+                ground.run(list(cluster.hosts)[-1], command(cluster, "collector", "audit", ""), 120)
             assert f"kafka on {host}" in fab(cluster.path, "status").text
             ground.run(host, re.findall("`(.+?)`", " ".join(refused.text.split()))[-1])
             again = fab(cluster.path, *audit)

@@ -14,6 +14,13 @@ standfastctl/tasks/audit/audit.py:
       text: connect.agree_on_leaders(cluster, [asked.topic] if asked.topic else kept)
       becomes: pass
 
+consumers/standfast/servers/leaders.py:
+  tests: [connect/test_topic_log]
+  without:
+    - why: A host does not read a deposed leader's log, whatever the control node reaches.
+      text: 'raise Failure("kafka", f"{what}; {REMEDY}")'
+      becomes: pass
+
 consumers/standfast/servers/topic_log.py:
   tests: [standfast/servers/test_topic_log, standfast/audit/test_audit, standfast/audit/test_missed]
   without:

@@ -25,6 +25,7 @@ from standfast.collect.topic_ids import topic_id
 from standfast.errors import Failure
 from standfast.ranges import Ranges
 from standfast.records import record_of
+from standfast.servers.leaders import require_agreement
 from standfast.servers.topic_log import (
     ANSWER,
     EARLIEST,
@@ -106,10 +107,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print one object: who was asked, and a list of partitions."""
     config = load(args.config)
-    found = []
-    for topic in config.topics:
-        if args.topic in (None, topic):
-            found += list(audited(config, topic, args.since, args.until))
+    topics = [topic for topic in config.topics if args.topic in (None, topic)]
+    require_agreement(config.bootstrap, topics)
+    found = [row for topic in topics for row in audited(config, topic, args.since, args.until)]
     json.dump(
         {"consumer": config.name, "host": config.instance, "partitions": found},
         sys.stdout,

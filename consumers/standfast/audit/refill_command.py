@@ -20,6 +20,7 @@ from standfast.audit.refill import Wanted, refill
 from standfast.collect.config import Config, load
 from standfast.errors import UserError
 from standfast.ranges import Ranges
+from standfast.servers.leaders import require_agreement
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -39,6 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Refill, and say what became of it."""
     config = load(args.config)
+    require_agreement(config.bootstrap, [*config.topics, config.dead_letter])
     told: dict[str, object] = {}
     if args.dead_letters:
         done = revive.revive(config, args.topic, args.rate)

@@ -1,8 +1,13 @@
 """A log is not read while a deposed leader could answer for it."""
 
+from argparse import Namespace
+
 import pytest
 
 from standfast import supervision
+from standfast.audit import audit as audit_command
+from standfast.audit import refill_command
+from standfast.errors import Failure
 from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.errors import RemoteError
@@ -43,6 +48,14 @@ def test_it_stops_the_hosts_audits_too(waited, monkeypatch, topic):
     monkeypatch.setattr(connect, "run", lambda *_: '{"partitions": []}')
     with pytest.raises(RemoteError, match="disagree on which of them leads trades-0"):
         waited(lambda _: {"trades-0": 1}, lambda cluster: audit.audit(cluster, topic=topic))
+
+
+@pytest.mark.parametrize("command", [audit_command, refill_command])
+def test_a_host_asks_for_itself(waited, monkeypatch, command):
+    config = Namespace(bootstrap=lab().bootstrap.split(","), topics=["trades"], dead_letter="dead")
+    monkeypatch.setattr(command, "load", lambda _: config)
+    with pytest.raises(Failure, match=r"which of them leads trades-0 .*standfastctl status"):
+        waited(lambda _: {"trades-0": 1}, lambda _: command.run(Namespace(config="", topic=None)))
 
 
 def test_the_reader_is_made_once_it_has_heard_of_the_new_leader(waited):
