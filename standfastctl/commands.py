@@ -20,6 +20,7 @@ from pathlib import Path
 from fabric import Task  # type: ignore[import-untyped]
 from invoke import Context
 
+from standfastctl import resume
 from standfastctl.cluster import modes
 from standfastctl.errors import die, ending
 
@@ -91,14 +92,15 @@ def command(
                 os.environ.pop("WITHOUT", None)
             elif given.get("without"):
                 os.environ["WITHOUT"] = str(given["without"])
-            with ending(name, closed=closed):
+            with ending(name, closed=closed), resume.running(name, signature, given):
                 if name in modes.LIMITED:
                     from standfastctl import tasks
 
                     tasks.refuse_unsupported(name)
                 sys.exit(body(context, **given))
 
-        parameters = list(inspect.signature(body).parameters)[1:]
+        signature = inspect.signature(body).parameters
+        parameters = list(signature)[1:]
         texts = {**SHARED, **(options or {})}
         task = Task(run, name=name, help={key: texts[key] for key in parameters})
         COMMANDS[name] = Command(task, group, exits or {}, needs_inventory)

@@ -12,6 +12,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any
 
 from rich.console import Console
@@ -20,7 +21,7 @@ from rich.text import Text
 
 from standfast.audit.together import Audit
 from standfast.ranges import Ranges
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import ending
 from standfastctl.tasks import lock
@@ -40,6 +41,7 @@ def main(
 ) -> int:  # fmt: skip
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
+    again = _again(since)
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     note(cluster, found.audits, not (since or until))
@@ -55,7 +57,7 @@ def main(
     if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
-    with ending("refill", "standfastctl refill" + (" --conflicts" if conflicts else "")):
+    with ending("refill", again):
         code = bring_all(cluster, console, found, missing, rate, conflicts)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
@@ -64,6 +66,13 @@ def main(
                     "next: standfastctl audit; the alarm ends with an audit of the whole log"
                 )
         return code
+
+
+def _again(since: str) -> str:
+    """Return the command that resumes. An age such as 2h would skip records by then."""
+    if (begins := auditing.moment("--since", since)) is None:
+        return resume.command()
+    return resume.command(since=datetime.fromtimestamp(begins // 1000, UTC).isoformat())
 
 
 def with_displaced(audit: Audit) -> Audit:
@@ -97,7 +106,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
     )
     lock.announce(cluster, "a refill of dead letters")
     good = True
-    with ending("refill", "the same command"):
+    with ending("refill", resume.command()):
         for name in names:
             line = auditing.command(cluster, name, "refill", options)
             for host, answer in auditing.printed(cluster, name, line).items():

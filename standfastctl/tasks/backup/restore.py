@@ -7,7 +7,6 @@ broker starts before all of it is there, so the command can be interrupted and r
 from __future__ import annotations
 
 import json
-import shlex
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -15,7 +14,7 @@ from typing import Any
 
 from rich.console import Console
 
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.model import Cluster, Stage
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -63,7 +62,7 @@ def main(file: str, yes: bool) -> int:
     if brokers := sorted(cluster.without & cluster.hosts.keys()):
         why = "a broker's disk may have what no other has; only a witness can be left out"
         connect.die(f"restore: without {listed(brokers)}: {why}", code=2)
-    again = shlex.join(["standfastctl", "restore", file])
+    again = resume.command()
     with ending("restore", again), Lock(cluster, cluster.present, "a restore"):
         return _restore(cluster, console, before, yes, again)
 

@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime
 
 from standfast.supervision import turns
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.model import UNITS, Cluster
 from standfastctl.cluster.problems import no_such
 from standfastctl.cluster.renewal import membership
@@ -38,7 +38,7 @@ def main(which: str) -> int:
         known = {i.name for node in cluster.managed.values() for i in of_machine(cluster, node)}
         connect.die(f"renew {which}: no such identity{no_such(which, sorted(known))}", code=2)
     with (
-        ending("renew", f"standfastctl renew --identity={which}"),
+        ending("renew", resume.command()),
         lock.Lock(cluster, cluster.present, "a renewal") as held,
     ):
         return _renew(cluster, here, there, held)
@@ -90,13 +90,13 @@ def _renew(
             # The brokers refuse this consumer for as long as it runs with its expired one.
             unit = cluster.units(old.machine)[old.identity]
             connect.run(cluster, old.machine, f"systemctl restart --no-block {unit}")
-    restart.servers(cluster, held, "standfastctl renew")
+    restart.servers(cluster, held, resume.command())
     waiting = late(cluster, given)
     # After certificates expired the cluster is not healthy, and no gate would open.
     stopped = 0
     lacking = failed.keys() & cluster.nodes.keys()
     if not (waiting or lacking or any(old.ended(began) for old in before)):
-        stopped = restart_consumers(cluster, held, "standfastctl renew")
+        stopped = restart_consumers(cluster, held, resume.command())
     found, unasked = look.everything(cluster)
     show(found, {**unasked, **{name: str(why) for name, why in failed.items()}})
     for one in here:

@@ -17,7 +17,7 @@ from collections.abc import Collection
 from datetime import UTC, datetime
 from pathlib import Path
 
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster import modes
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.renewal import folder as folders
@@ -58,7 +58,7 @@ def main(retire: bool, yes: bool, lost: bool = False) -> int:
         lost or (retire and not (cluster.security.authority / NEXT).exists())
     ):
         connect.die("authority: every machine has to take part; --without is for --lost", code=2)
-    again = f"standfastctl authority{' --retire' if retire else ' --lost' if lost else ''}"
+    again = resume.command()
     question = END if retire else LOSS if lost else BEGIN
     if not modes.of(cluster).reloads:
         question = f"{RESTARTS} {question}"

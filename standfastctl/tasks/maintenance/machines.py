@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.maintenance import commands, due
 from standfastctl.cluster.maintenance.needs import Needs, needs
@@ -59,7 +59,7 @@ def _main(task: str, kind: type[Machines], host: str, yes: bool, wait: int) -> i
         connect.die(f"{task}: --wait must be at least 1 second, is {wait}", code=2)
     sets = rendered(cluster)
     with (
-        ending(task, f"standfastctl {task} {host}"),
+        ending(task, resume.command()),
         Lock(cluster, cluster.present, f"a {task}") as lock,
     ):
         return kind(cluster, sets, host, wait, lock).run(yes)
@@ -92,7 +92,6 @@ class Machines(Roll):
         lock: Lock,
     ) -> None:
         super().__init__(cluster, sets, lambda step: host in (ALL, step.host), wait, lock)
-        self.again = f"standfastctl {self.task} {host}"
         self.names = list(cluster.present) if host == ALL else [host]
         self.stepper = Taker(cluster, sets, wait, self.journal, self.view)
         self.needs: dict[str, Needs] = {}

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from rich.table import Table
 
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import phases
 from standfastctl.cluster.migration.phases import END, MOVED, RETURNED, START
@@ -22,6 +22,7 @@ from standfastctl.cluster.renewal.membership import mismatches
 from standfastctl.connect.inventory import MIGRATION, note
 from standfastctl.errors import RefusedError, Unreachable, ending
 from standfastctl.tasks.backup import backup
+from standfastctl.tasks.backup.encrypt import encrypted
 from standfastctl.tasks.lock import Held, Lock
 from standfastctl.tasks.migration import before, compare, leave
 from standfastctl.tasks.roll import stage
@@ -52,11 +53,6 @@ class Options:
         """The stage at which the command ends."""
         return START if self.back else END if self.finalize else MOVED
 
-    @property
-    def again(self) -> str:
-        """The command that resumes."""
-        return f"standfastctl migrate{' --back' * self.back}{' --finalize' * self.finalize}"
-
 
 def main(asked: Options) -> int:
     """Return the exit code: 0 done, 1 not, 2 wrong usage, 130 Ctrl-C."""
@@ -66,7 +62,7 @@ def main(asked: Options) -> int:
     if not phases.asked_for(cluster):
         then = BOTH if cluster.zookeeper else "standfastctl status shows which mode the cluster has"
         connect.die(f"migrate: the inventory asks for no migration\nnext: {then}", code=2)
-    with ending("migrate", asked.again):
+    with ending("migrate", resume.command()):
         if asked.dry:
             seen = _look(cluster)
             now = _standing(cluster, seen)
@@ -74,7 +70,7 @@ def main(asked: Options) -> int:
             with suppress(Held), Lock(cluster, seen.machines, "a look at the migration"):
                 note(cluster, now, MIGRATION)
             if _planned(cluster, seen, now, asked):
-                print(f"next: {asked.again if now == START else phases.following(now)}")
+                print("next:", resume.command(dry=False) if now == START else phases.following(now))
             return 0
         with Lock(cluster, cluster.nodes, "a migration") as lock:
             note(cluster, now := _standing(cluster, seen := _look(cluster)), MIGRATION)
@@ -124,6 +120,9 @@ def _planned(cluster: Cluster, seen: Snapshot, now: Migrating, asked: Options) -
     tasks.console().print(table)
     for limit in dict.fromkeys(what for move in ahead for what in phases.limits(cluster, move)):
         tasks.console().print(f"meanwhile: {limit}", style="yellow")
+    if asked.recipient and START in ahead and not asked.back:
+        with ending("migrate: --recipient"):  # now: the backup comes only after a roll
+            encrypted(b"", asked.recipient)
     if now == START and not asked.back:
         before.require(phases.at(cluster, now), seen)
     return ahead
@@ -145,7 +144,7 @@ def _go(
             compare.copied(staged, asked.wait)
             compare.same(staged, asked.accept_differences)
         note(cluster, move, MIGRATION)
-        if code := stage.bring(staged, asked.wait, lock, asked.again):
+        if code := stage.bring(staged, asked.wait, lock):
             return code
         if move == START and not asked.back:
             backup.make(staged, "", asked.recipient)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.reassignment.spread import spread
 from standfastctl.errors import ending
 from standfastctl.tasks.deploy import deploy
@@ -21,7 +21,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
     there = cluster.there(cluster.hosts)
     ensemble.chosen(cluster, "add", host, there)
     movement = Movement(cluster, console, planner(spread, there.values()), rate_of("add", rate))
-    with ending("add", f"standfastctl add {host}"):
+    with ending("add", resume.command()):
         seen = movement.look()
         bare = cluster.hosts[host].broker_id not in seen.registry.brokers
         if bare:

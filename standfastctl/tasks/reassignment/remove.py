@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from standfast.kraft.controllers import Controllers
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster import modes
 from standfastctl.cluster.files.layout import DATA, FIREWALL, PROGRAMS, ROLLS, SETS, STATE
 from standfastctl.cluster.model import Cluster, Host
@@ -46,7 +46,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
         )
     plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
-    with ending("remove", f"standfastctl remove {host}"):
+    with ending("remove", resume.command()):
         _refuse_a_voter(cluster, leaving)
         seen = movement.look()
         moves = movement.planned(seen)

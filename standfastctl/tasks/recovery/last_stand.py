@@ -17,7 +17,7 @@ from rich.text import Text
 
 from standfast.quorum import connect as quorums
 from standfast.servers import questions
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Narrowed
 from standfastctl.cluster.recovery.ensemble import (
@@ -53,7 +53,7 @@ def main(host: str, off: str, yes: bool) -> int:
     words = [word.strip() for word in off.split(",") if word.strip()]
     for word in words:
         ensemble.chosen(cluster, "last-stand: --off", word, cluster.voters)
-    with ending("last-stand", f"standfastctl last-stand {host}"):
+    with ending("last-stand", resume.command()):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a last stand"):
             return _begin(cluster, console, host, words, yes, seen)

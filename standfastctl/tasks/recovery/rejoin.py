@@ -14,7 +14,7 @@ from dataclasses import replace
 from rich.console import Console
 
 from standfast.servers import questions
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.recovery.ensemble import Refused, Sight, following, record_of, rejoin
 from standfastctl.errors import ending
@@ -28,7 +28,7 @@ def main(host: str, discard: bool) -> int:
     """Rejoin a host. Return the exit code: 0 it is back, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("rejoin of"), tasks.console()
     ensemble.chosen(cluster, "rejoin", host, cluster.voters)
-    with ending("rejoin", f"standfastctl rejoin {host}"):
+    with ending("rejoin", resume.command()):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a rejoin"):
             return _rejoin(cluster, console, host, discard, seen)

@@ -17,7 +17,7 @@ from rich.text import Text
 from standfast.quorum import connect as quorums
 from standfast.quorum.interface import Quorum, Seen, Unknown
 from standfast.servers import ask_kafka
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster, Phase
 from standfastctl.cluster.observed.snapshot import registry
 from standfastctl.cluster.recovery.partitions import (
@@ -55,7 +55,7 @@ def main(elect: str, gone: str, yes: bool) -> int:
     wrong usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("rescue of"), tasks.console()
-    with ending("rescue", "standfastctl rescue"):
+    with ending("rescue", resume.command(elect=False)):
         return _rescue(_ruling(cluster), console, elect, gone, yes)
 
 

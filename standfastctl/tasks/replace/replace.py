@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from rich.console import Console
 
 from standfast.supervision import turns
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.files.layout import REPLACEMENT
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import Snapshot
@@ -25,7 +25,7 @@ from standfastctl.cluster.recovery import losses
 from standfastctl.cluster.recovery.ensemble import Refused
 from standfastctl.cluster.recovery.under_way import last_stand, narrowed
 from standfastctl.cluster.replace import decide
-from standfastctl.cluster.replace.route import Loss, Route, Wait, command, hopeless, route
+from standfastctl.cluster.replace.route import Loss, Route, Wait, hopeless, route
 from standfastctl.cluster.words import listed, places
 from standfastctl.connect.inventory import WITHOUT
 from standfastctl.errors import RemoteError, ending
@@ -63,8 +63,8 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
             why = "is a producer: a deploy brings it back (docs/producers.md#replace-a-machine)"
             connect.die(f"replace: {name} {why}", code=2)
         ensemble.chosen(cluster, "replace", name, cluster.present)
-    limit, again = rate_of("replace", rate), command(names, cluster.without, discard)
-    with ending("replace", again):
+    limit = rate_of("replace", rate)
+    with ending("replace", resume.command()):
         lock = Lock(cluster, cluster.present, "a replacement")
         return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)
 
@@ -204,8 +204,7 @@ class Replacement:
 
     def admit(self, new: Sequence[str], off: bool, yes: bool) -> None:
         """Check the bare machines, see the old ones gone, and write the record on the new ones."""
-        again = command(self.names, self.cluster.without, self.discard)
-        arrival.measure(self.cluster, self.console, new, again)
+        arrival.measure(self.cluster, self.console, new, resume.command())
         for name in new:
             arrival.old_is_off(self.cluster, self.console, name, off, yes)
             if (host := self.cluster.hosts.get(name)) and host.external:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from rich.table import Table
 
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.finding import Finding
@@ -34,7 +34,7 @@ def main(yes: bool) -> int:
     """
     cluster = connect.begin("prune")
     sets = rendered(cluster)
-    with ending("prune", "standfastctl prune"), Lock(cluster, cluster.present, "a prune"):
+    with ending("prune", resume.command()), Lock(cluster, cluster.present, "a prune"):
         wrong = old(cluster, cluster.there(cluster.managed))
         there, ill, unasked = _look(cluster, sets)
         wrong |= {name: f"{name}: {why}" for name, why in unasked.items()}

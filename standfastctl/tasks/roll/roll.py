@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import SetSeen, Snapshot
@@ -43,7 +43,7 @@ def main(only: str, yes: bool, wait: int) -> int:
     if wait < 1:
         connect.die(f"roll: --wait must be at least 1 second, is {wait}", code=2)
     sets = rendered(cluster)
-    with ending("roll", Roll.again), Lock(cluster, cluster.present, "a roll") as lock:
+    with ending("roll", resume.command()), Lock(cluster, cluster.present, "a roll") as lock:
         roll = Roll(cluster, sets, chosen, wait, lock)
         code = roll.run(yes)
         return code if code or only else finalize(cluster, roll.last, yes, roll.journal)
@@ -67,7 +67,7 @@ def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
 class Roll:
     """One roll over one cluster. `fab reboot` and `fab patch` are rolls with steps of their own."""
 
-    task, again = "roll", "standfastctl roll"  # the task's name, and the command that resumes it
+    task = "roll"
     over = "every process runs what is staged"
 
     def __init__(
@@ -79,7 +79,7 @@ class Roll:
         lock: Lock,
     ) -> None:
         self.cluster, self.sets, self.chosen, self.wait = cluster, sets, chosen, wait
-        self.lock = lock
+        self.lock, self.again = lock, resume.command()
         self.journal = Journal(cluster)
         self.view = View(durations(cluster.name))
         self.stepper = Stepper(cluster, sets, wait, self.journal, self.view)

@@ -20,12 +20,10 @@ def look(cluster: Cluster) -> Snapshot:
     return snapshot(ask.everything(cluster, tasks.rendered(cluster), ["machines"], disks=False))
 
 
-def bring(staged: Cluster, wait: int, lock: Lock, again: str) -> int:
+def bring(staged: Cluster, wait: int, lock: Lock) -> int:
     """Deploy the stage that this control node has noted, and roll it. Return the roll's exit code.
-    `again` is the command that resumes. Raises OSError.
+    Raises OSError.
     """
     os.environ[SECURING] = "yes"
     deploy(staged, quiet=True)
-    roll = Roll(staged, tasks.rendered(staged), lambda _: True, wait, lock)
-    roll.again = again
-    return roll.run(yes=True)
+    return Roll(staged, tasks.rendered(staged), lambda _: True, wait, lock).run(yes=True)

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from rich.table import Table
 
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster, Securing, Stage
 from standfastctl.cluster.observed.seen import BARE, Snapshot
@@ -52,8 +52,7 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
         connect.die(
             "secure: the inventory has no `security`: docs/security.md shows the key", code=2
         )
-    again = f"standfastctl secure{' --close' if close else ' --back' if back else ''}"
-    with ending("secure", again):
+    with ending("secure", resume.command()):
         if dry:
             seen = look(cluster)
             # If somebody holds the lock, the cluster may be at the next stage by now.
@@ -68,7 +67,7 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
                 return 0
             if not (yes or cluster.is_lab or tasks.agreed("secure", "Go on?")):
                 return 1
-            return _go(cluster, ahead, wait, lock, again)
+            return _go(cluster, ahead, wait, lock)
 
 
 def planned(cluster: Cluster, seen: Snapshot, close: bool, back: bool) -> list[Securing]:
@@ -134,7 +133,7 @@ def callers(cluster: Cluster, ports: Sequence[int]) -> list[str]:
     return sorted(found)
 
 
-def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, again: str) -> int:
+def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock) -> int:
     began, voters = time.monotonic(), cluster.zookeeper_connect.split(",")
     authority.of(cluster)  # `learn` has seen that no machine holds certificates of another
     for move in ahead:
@@ -144,7 +143,7 @@ def _go(cluster: Cluster, ahead: Sequence[Securing], wait: int, lock: Lock, agai
         staged = stages.at(cluster, move)
         note(cluster, staged.securing)
         become_operator(staged)  # first: the deploy probes the producers with this identity
-        if code := bring(staged, wait, lock, again):
+        if code := bring(staged, wait, lock):
             return code
         if move.stage == Stage.BROKERS_CLOSED:
             tree.hand_over(voters, subject(cluster.name, "kafka"))

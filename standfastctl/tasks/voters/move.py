@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from rich.console import Console
 
 from standfast.servers import questions
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster, Host, Voter
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -39,7 +39,7 @@ def main(dry: bool, yes: bool) -> int:
     usage, 130 Ctrl-C.
     """
     cluster, console = connect.begin("voters of"), tasks.console()
-    with ending("move-voter", "standfastctl move-voter"):
+    with ending("move-voter", resume.command()):
         wanted, running = between.voters_of(cluster), look(cluster)
         ahead = steps(running, wanted)
         if isinstance(ahead, Refused):
@@ -132,7 +132,9 @@ class Move:
             deploy(self.cluster)
         self.console.print("the brokers and all others learn of it by a roll")
         sets = tasks.rendered(self.cluster)
-        return Roll(self.cluster, sets, lambda _: True, ROLLED, self.lock).run(yes=True)
+        roll = Roll(self.cluster, sets, lambda _: True, ROLLED, self.lock)
+        roll.again = "standfastctl roll"  # move-voter would find nothing to move
+        return roll.run(yes=True)
 
     def take(self, running: Collection[Voters], voters: Voters) -> int:
         """Make all `voters` run with that list, stop any other, and return the exit code."""
@@ -204,7 +206,7 @@ class Voting(Roll):
     until then one voter still knows the old list.
     """
 
-    task, again = "move-voter", "standfastctl move-voter"
+    task = "move-voter"
     over = "every voter has the new list"
     before_last: Callable[[], object]
 

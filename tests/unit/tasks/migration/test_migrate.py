@@ -99,6 +99,14 @@ def test_an_unfinished_upgrade_does_not_begin(version, protocol, says, world, mo
         planned(START)
 
 
+@pytest.mark.parametrize("now", [START, RETURNED])
+def test_a_recipient_that_cannot_be_used_is_refused_before_any_restart(now, world, capsys):
+    asked = replace(options(), recipient="age1mistyped")
+    with pytest.raises(SystemExit, match="1"):
+        migrate._planned(base.inventories()[1], base.seen(kafka1=machine(now)), now, asked)
+    assert "migrate: --recipient: age " in capsys.readouterr().err
+
+
 def test_a_cluster_without_tls_does_not_begin(world):
     with pytest.raises(RefusedError, match="kafka2 is not closed to plaintext"):
         planned(START, kafka2=base.verify_base.machine("kafka2"))

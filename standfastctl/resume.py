@@ -1,0 +1,45 @@
+"""The command line that resumes the running command. Without its options it would do more than was
+asked: restart every service, copy at full speed, or write a backup that is not encrypted.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from inspect import Parameter
+
+_running: list[tuple[list[str], dict[str, object]]] = []  # its words, and its options
+
+
+@contextmanager
+def running(
+    name: str, parameters: Mapping[str, Parameter], given: Mapping[str, object]
+) -> Iterator[None]:
+    """Note the command that runs in this block, with the arguments `given` for its `parameters`."""
+    words = [
+        str(value) for key, value in given.items() if parameters[key].default is Parameter.empty
+    ]
+    options = {
+        key: value
+        for key, value in given.items()
+        if parameters[key].default not in (Parameter.empty, value)
+    }
+    _running.append((["standfastctl", name, *words], options))
+    try:
+        yield
+    finally:
+        _running.pop()
+
+
+def command(**changed: object) -> str:
+    """Return the line, with these options `changed`. It omits --yes: the operator is asked anew."""
+    if not _running:  # a program calls the task's function
+        return "the same command"
+    words, options = _running[-1]
+    flags = [
+        f"--{key.replace('_', '-')}" + ("" if value is True else f"={value}")
+        for key, value in {**options, **changed, "yes": False}.items()
+        if value is not False
+    ]
+    return shlex.join([*words, *flags])

@@ -1,0 +1,101 @@
+"""The command that an interrupted one suggests does what was asked, and no more."""
+
+import re
+import shlex
+import time
+from unittest.mock import MagicMock
+
+import pytest
+from invoke import Context
+
+from standfastctl import connect, resume, tasks
+from standfastctl.cli import arguments
+from standfastctl.commands import COMMANDS
+from standfastctl.queries import ask
+from standfastctl.tasks import lock
+from standfastctl.tasks.audit import audit, refill
+from standfastctl.tasks.migration import migrate
+from standfastctl.tasks.recovery import ensemble, rescue
+from standfastctl.tasks.replace.replace import Replacement
+from standfastctl.tasks.roll.roll import Roll, Stopped
+from tests.unit import migration_base
+from tests.unit.verify_base import lab
+
+CONTACTS = [
+    (lock.Lock, "__enter__"),
+    (ask, "everything"),
+    (ensemble, "look"),
+    (rescue, "_rescue"),
+    (refill, "bring_all"),
+]
+
+
+def parsed(line):
+    (asked,) = arguments.parse(shlex.split(line), "standfastctl")
+    return asked.name, asked.as_kwargs
+
+
+@pytest.fixture
+def suggested(monkeypatch, capsys):
+    """Runs a command line until Ctrl-C at its first contact, and returns the suggestion, parsed."""
+    monkeypatch.setenv("WITHOUT", "")
+    monkeypatch.setattr(connect, "cluster", lab)
+    monkeypatch.setattr(connect, "begin", lambda *_, **__: lab())
+    monkeypatch.setattr(migrate, "load", lambda _: migration_base.inventories()[1])
+    monkeypatch.setattr(tasks, "render", lambda *_, **__: {})
+    for owner, name in CONTACTS:
+        monkeypatch.setattr(owner, name, MagicMock(side_effect=KeyboardInterrupt))
+
+    def suggested(line):
+        name, given = parsed(line)
+        with pytest.raises(SystemExit):
+            COMMANDS[name].task.body(Context(), **given)
+        said = capsys.readouterr().err
+        found = re.search(r".*standfastctl (.*) goes on from", said)
+        assert found, said
+        return parsed(found[1])
+
+    return suggested
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "roll",
+        "roll --only guardian,kafka1 --wait 900 --without app1",
+        "reboot all --without app1",
+        "prune --without app1",
+        "add kafka1 --rate 2MB",
+        "add kafka1 --dry",
+        "replace kafka1,kafka2 --off --rate 2MB",
+        "restore none --without witness1",
+        "last-stand kafka1 --off kafka2,kafka3",
+        "migrate --recipient 'Operations <ops@example.com>' --accept-differences",
+    ],
+)
+def test_it_has_every_option_but_yes(line, suggested):
+    assert suggested(f"{line} --yes") == parsed(line)
+    assert resume.command() == "the same command"
+
+
+def test_a_rescue_is_looked_at_again_before_another_election(suggested):
+    assert suggested("rescue --elect all --gone kafka2") == parsed("rescue --gone kafka2")
+
+
+def test_a_roll_that_is_a_step_suggests_the_command_that_has_more_steps(suggested, monkeypatch):
+    monkeypatch.setattr("standfastctl.tasks.roll.roll.Journal", MagicMock())
+    monkeypatch.setattr(Roll, "left", lambda _: [])
+    monkeypatch.setattr(Roll, "run", lambda self, yes: self.stopped(Stopped("ill"), "1 s"))
+    monkeypatch.setattr(Replacement, "run", lambda self, *_: self.roll())
+    assert suggested("replace kafka2") == parsed("replace kafka2")
+
+
+def test_a_refill_keeps_its_limits_and_begins_at_the_same_time(suggested, monkeypatch):
+    monkeypatch.setattr(audit, "audit", lambda *_: MagicMock(unasked={}, count=lambda _: 5))
+    for owner, name in [(refill, "show"), (refill, "note"), (lock, "announce")]:
+        monkeypatch.setattr(owner, name, MagicMock())
+    line, before = "refill --collector archive --topic trades --rate 0.5", time.time()
+    _, given = suggested(f"{line} --since 1m")
+    assert {**given, "since": ""} == parsed(line)[1]
+    assert given["since"].endswith("+00:00")
+    assert before - 61 <= audit.moment("", given["since"]) / 1000 <= time.time() - 60
