@@ -15,7 +15,11 @@ from collections.abc import Sequence
 import pytest
 
 from standfastctl import connect, old_names
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.cluster.status.explain import open_ports, serves, unreached
 from standfastctl.paths import HOME, PROJECT
+from standfastctl.queries import ask
 from standfastctl.verify import own
 from standfastctl.verify.outcome import UNSETTABLE, last_line
 from standfastctl.verify.table import FAILED, PASSED, SKIPPED, UNSET, Result, show
@@ -68,6 +72,19 @@ def outcome(report: pytest.TestReport) -> tuple[str, str]:
     return FAILED, f"the check itself failed\n  found     {text.strip().splitlines()[0]}"
 
 
+def shut_out(cluster: Cluster, results: Sequence[Result]) -> str:
+    """Return cause and remedy if only the hosts reach the servers, as behind a bastion; else "".
+    The failed checks blame the servers then.
+    """
+    if {one.outcome for one in results if one.group == "brokers"} != {FAILED}:
+        return ""
+    parts = ("machines", "voters", "brokers")
+    seen = snapshot(ask.everything(cluster, dict.fromkeys(cluster.present, ()), parts, disks=False))
+    if not (seen.by and serves(seen)):
+        return ""
+    return f"{unreached(cluster)}, though {seen.by} gets answers; next: {open_ports(cluster)}"
+
+
 def main(argv: Sequence[str] | None = None) -> int:
     """Verify the cluster that INVENTORY names. Returns the exit code."""
     parser = argparse.ArgumentParser(
@@ -115,6 +132,8 @@ def run(words: str = "", as_json: bool = False) -> int:
         show(collected.results, cluster, seconds, as_json)
     except BrokenPipeError:  # `make verify | head`
         sys.stdout = None
+    if cause := shut_out(cluster, collected.results):
+        print(f"standfast: verify: {cause}", file=sys.stderr)
     wrong = collected.broken or any(r.outcome == FAILED for r in collected.results)
     return 1 if wrong else 0
 
