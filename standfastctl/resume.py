@@ -4,6 +4,7 @@ asked: restart every service, copy at full speed, or write a backup that is not 
 
 from __future__ import annotations
 
+import os
 import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -25,6 +26,8 @@ def running(
         for key, value in given.items()
         if parameters[key].default not in (Parameter.empty, value)
     }
+    if without := os.environ.get("WITHOUT"):  # it may have been set for this one command
+        options["without"] = without
     _running.append((["standfastctl", name, *words], options))
     try:
         yield

@@ -78,6 +78,12 @@ def test_it_has_every_option_but_yes(line, suggested):
     assert resume.command() == "the same command"
 
 
+def test_it_leaves_out_the_machines_that_the_environment_did(suggested, monkeypatch):
+    monkeypatch.setenv("WITHOUT", "kafka3")
+    assert suggested("replace kafka2") == parsed("replace kafka2 --without kafka3")
+    assert suggested("last-stand kafka1") == parsed("last-stand kafka1")
+
+
 def test_a_rescue_is_looked_at_again_before_another_election(suggested):
     assert suggested("rescue --elect all --gone kafka2") == parsed("rescue --gone kafka2")
 
