@@ -94,6 +94,9 @@ standfastctl/tasks/roll/step.py:
     - why: One healthy look is not enough.
       text: if row >= wanted
       becomes: if row >= 1
+    - why: Consumers are judged on a partition that had no leader at the first look too.
+      text: _measured(seen) > _measured(first)
+      becomes: _measured(seen) and first is None
     - why: A broker that acknowledges no write is not well.
       text: own = unacknowledged(
       becomes: _ = unacknowledged(

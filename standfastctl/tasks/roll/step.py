@@ -175,13 +175,13 @@ class Stepper:
             seen = self.look_at(step.host, parts)
             machine = seen.machines.get(step.host)
             answered = looked if machine else answered
+            if machine and not gates.runs(machine, step) and _measured(seen) > _measured(first):
+                first = seen
             own = gates.after(self.cluster, seen, step, first or seen)
             whole, parts = parts == around, alone if own else around
             if not own and not whole:
                 continue  # the process is well: from now on check the rest too
             rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
-            if first is None and machine and not gates.runs(machine, step) and _readable(seen):
-                first = seen
             if step.service == "kafka" and not (row or own):
                 own = unacknowledged(self.cluster, seen, step.host)
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
@@ -283,8 +283,11 @@ class Stepper:
         raise Stopped(sentence, unwell.findings)
 
 
-def _readable(seen: Snapshot) -> bool:
-    return bool(seen.ends) and not any(group.complaint for group in seen.groups.values())
+def _measured(seen: Snapshot | None) -> int:
+    """Count the partitions whose end and group offsets are known. A leaderless one has neither."""
+    if seen is None or any(group.complaint for group in seen.groups.values()):
+        return 0
+    return sum(map(len, seen.ends.values()))
 
 
 def _doing(step: Due) -> str:

@@ -9,7 +9,7 @@ import pytest
 from standfast.probe.decide import PATIENCE
 from standfastctl import connect
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.observed.seen import GroupSeen, Snapshot
 from standfastctl.cluster.roll import commands
 from standfastctl.cluster.roll.due import Due
 from standfastctl.tasks.roll import step as golive
@@ -90,6 +90,31 @@ def test_a_process_is_well_after_several_healthy_looks_in_a_row(
     well = captured.seen("healthy")
     ill = replace(well, voters=captured.seen("zookeeper-out-of-sync").voters)
     looks = iter([well, well, ill, well, well, well, well])
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: next(looks))
+    Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
+    assert len(list(looks)) == 1
+
+
+@pytest.mark.parametrize(
+    "offsets",
+    [
+        pytest.param([{}, {0: 5}, {0: 6}], id="no leader at first"),
+        pytest.param([{0: 9}, *[{0: 9, 1: 5}] * 4, {0: 9, 1: 6}], id="stuck where none led"),
+        pytest.param([{0: 5}, {}, {0: 6}], id="no leader later"),
+    ],
+)
+def test_consumers_are_judged_on_every_partition_that_gets_a_leader(monkeypatch, offsets):
+    """Each look has the offsets of the partitions with a leader. Only the last shows progress."""
+    well = captured.seen("healthy")
+    looks = (
+        replace(
+            well,
+            ends={"trades": dict.fromkeys(at, 9)},
+            groups=dict.fromkeys(well.groups, GroupSeen({"trades": at})),
+        )
+        for at in offsets + offsets[-1:] * golive.IN_A_ROW["kafka"]
+    )
     monkeypatch.setattr(golive, "EVERY", 0.0)
     monkeypatch.setattr(Stepper, "look_at", lambda *_: next(looks))
     Stepper(LAB, {}, 600.0, Journal(LAB), View({})).settle(DONE)
