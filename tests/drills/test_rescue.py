@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import re
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from confluent_kafka import KafkaException, TopicPartition
 
+from standfast import clients
 from standfast.feed.ledger import read_ledger
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
@@ -18,6 +21,27 @@ from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import send, topic, whole
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+
+
+def commit(cluster, group, name, offset):
+    """Set a consumer's offset in the drill's topic. Kafka allows that only in an empty group."""
+    unit = f"consumer-{group}.service"
+    try:
+        for host in cluster.hosts:
+            connect.run(cluster, host, f"systemctl stop {unit}", seconds=90)
+        with closing(clients.reader(group, cluster.bootstrap.split(","))) as client:
+
+            def committed():
+                try:
+                    place = TopicPartition(name, 0, offset)
+                    return client.commit(offsets=[place], asynchronous=False)
+                except KafkaException as error:
+                    raise NotYet(str(error)) from None
+
+            wait_until(committed, LONG, f"the group {group} to be empty", every=1)
+    finally:
+        for host in cluster.hosts:
+            connect.run(cluster, host, f"systemctl start --no-block {unit}")
 
 
 def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_is_lost(
@@ -35,6 +59,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
             wait_until(lambda: stream.acknowledged > before + 300, 60, "300 records more")
             assert stream.stop()
             after = len(in_log(cluster, name, stream.feed).sequences)
+            commit(cluster, next(iter(cluster.consumers)), name, after)
             with outside():
                 lab.kill(destroyed)
             early = fab(cluster.path, "rescue", "--elect", f"{name}/0", "--yes")
@@ -52,6 +77,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
                     if line.startswith(f"{name}/0") and f" {left} " in line]  # fmt: skip
             assert ends == [str(before)], text
             assert f"from offset {before} on is lost" in text
+            assert f"offsets {before} to {after - 1} at least" in " ".join(text.split())
             wrong = fab(cluster.path, "rescue", "--elect", "trades/0", "--yes")
             assert wrong.code == 2, wrong.text
             asked = fab(cluster.path, "rescue", "--elect", f"{name}/0")

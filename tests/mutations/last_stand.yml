@@ -134,6 +134,9 @@ standfastctl/tasks/recovery/rescue.py:
     - why: A rescue gives nothing up where a better copy has come back meanwhile.
       text: if obstacle is not None
       becomes: if False
+    - why: A rescue's loss includes what consumers had read.
+      text: read = _read(cluster, left)
+      becomes: read = {}
 
 standfastctl/tasks/recovery/rejoin.py:
   tests: [tasks/recovery/test_rejoin]

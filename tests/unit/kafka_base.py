@@ -117,6 +117,10 @@ class Kafka:
         error = 0 if known else KafkaError.UNKNOWN_TOPIC_OR_PART
         _library.rd_kafka_mock_topic_set_error(self._cluster, topic.encode(), error)
 
+    def leaderless(self, topic: str, partition: int = 0) -> None:
+        """Take a partition's leader away."""
+        _library.rd_kafka_mock_partition_set_leader(self._cluster, topic.encode(), partition, -1)
+
     def up(self, running: bool) -> None:
         """Start the broker, or stop it: it then refuses connections."""
         name = "rd_kafka_mock_broker_set_up" if running else "rd_kafka_mock_broker_set_down"

@@ -8,7 +8,7 @@ for a busy server. Answers are plain JSON, as standfast.servers.ask says.
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import astuple
 from typing import Any
@@ -145,6 +145,26 @@ def groups(
         )
         found = dict(zip(readers, answers, strict=True))
     return {"groups": found, "ends": tails}
+
+
+def committed_offsets(
+    group: str, partitions: Iterable[tuple[str, int]], bootstrap: Sequence[str], seconds: float
+) -> dict[tuple[str, int], int]:
+    """Return the offsets that a group has committed. Unlike `groups`, this includes partitions
+    without a leader, because only the coordinator is asked. Raises OSError.
+    """
+    from confluent_kafka import KafkaException, TopicPartition
+
+    client = clients.reader(group, bootstrap)
+    try:
+        found = client.committed([TopicPartition(*one) for one in partitions], timeout=seconds)
+    except KafkaException as error:
+        raise OSError(words(error)) from None
+    finally:
+        client.close()
+    if wrong := [one.error.str() for one in found if one.error]:
+        raise OSError(wrong[0])
+    return {(one.topic, one.partition): one.offset for one in found if one.offset >= 0}
 
 
 def _ends(names: list[str], bootstrap: Sequence[str], until: Until) -> Answer:

@@ -8,12 +8,11 @@ from __future__ import annotations
 import json
 from collections import Counter
 
-from standfast import clients
 from standfast.deadlines import stretched
 from standfast.kraft.controllers import Controllers
 from standfast.kraft.summary import Summary
 from standfast.quorum.migrating import Ruler, ruler
-from standfast.servers.ask_kafka import words
+from standfast.servers.ask_kafka import committed_offsets, words
 from standfast.supervision import turns
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import BEFORE
@@ -97,27 +96,19 @@ def positions(cluster: Cluster) -> Facts:
 
 
 def _positions(cluster: Cluster) -> Facts:
-    from confluent_kafka import KafkaException, TopicPartition
+    from confluent_kafka import KafkaException
 
     admin, seconds, found = connect.admin(cluster), stretched(ANSWER), Facts()
     try:
         topics = admin.list_topics(timeout=seconds).topics
         listing = admin.list_consumer_groups(request_timeout=seconds).result(seconds + 1)
-        errors = list(listing.errors)
-        for group in listing.valid:
-            reader = clients.reader(group.group_id, cluster.bootstrap.split(","))
-            try:
-                places = [TopicPartition(t, n) for t, of in topics.items() for n in of.partitions]
-                for place in reader.committed(places, timeout=seconds):
-                    errors += [place.error] if place.error else []
-                    if place.offset >= 0:
-                        name = f"group {group.group_id}: {place.topic}-{place.partition}"
-                        found[name] = place.offset
-            finally:
-                reader.close()
-        if errors:
-            raise KafkaException(errors[0])
-    except (KafkaException, TimeoutError) as error:
+        if listing.errors:
+            raise KafkaException(listing.errors[0])
+        places = [(topic, n) for topic, of in topics.items() for n in of.partitions]
+        for group in (one.group_id for one in listing.valid):
+            offsets = committed_offsets(group, places, cluster.bootstrap.split(","), seconds)
+            found |= {f"group {group}: {topic}-{n}": at for (topic, n), at in offsets.items()}
+    except (KafkaException, OSError) as error:
         raise RemoteError(f"the groups' positions cannot be read: {words(error)}") from None
     return found
 

@@ -7,16 +7,17 @@ replica becomes the leader. Records that it lacks are lost; the task first says 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
 from rich.console import Console
 from rich.text import Text
 
+from standfast.deadlines import answering
 from standfast.quorum import connect as quorums
 from standfast.quorum.interface import Quorum, Seen, Unknown
-from standfast.servers import ask_kafka
+from standfast.servers.ask_kafka import committed_offsets
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster, Phase
 from standfastctl.cluster.observed.snapshot import registry
@@ -126,7 +127,7 @@ def stranded(cluster: Cluster) -> list[Stranded]:
     if not left:
         return []
     copies, silent = _copies(cluster, [f"{topic}-{number}" for topic, number in left])
-    read = _read(cluster)
+    read = _read(cluster, left)
     found = []
     for (topic, number), state in sorted(left.items()):
         of = [hosts[n] for n in state.replicas if n in hosts]
@@ -177,19 +178,15 @@ def _copies(
     return copies, {host: why.removeprefix(f"{host}: ") for host, why in silent.items()}
 
 
-def _read(cluster: Cluster) -> dict[str, dict[tuple[str, int], int]]:
+def _read(
+    cluster: Cluster, partitions: Collection[tuple[str, int]]
+) -> dict[str, dict[tuple[str, int], int]]:
     """Return each consumer's committed offsets, without the groups that cannot be asked."""
-    found = {}
-    readers = {name: consumer.topics for name, consumer in cluster.consumers.items()}
-    for name, answer in ask_kafka.groups(readers, cluster.bootstrap.split(","))["groups"].items():
-        if "complaint" in answer:
-            continue
-        found[name] = {
-            (topic, int(number)): offset
-            for topic, of in answer["committed"].items()
-            for number, offset in of.items()
-        }
-    return found
+
+    def of(group: str) -> dict[tuple[str, int], int]:
+        return committed_offsets(group, partitions, cluster.bootstrap.split(","), answering())
+
+    return tasks.split(connect.each(cluster.consumers, of))[0]
 
 
 # --- what is done ---

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from confluent_kafka import KafkaError
 from rich.console import Console
 
 from standfastctl import connect, tasks
@@ -25,6 +26,7 @@ from standfastctl.cluster.recovery.partitions import (
 from standfastctl.tasks.recovery import rescue
 from standfastctl.tasks.recovery.screen import show
 from tests.unit.inventory_base import loaded
+from tests.unit.kafka_base import OFFSET_FETCH, Kafka
 
 HOSTS = ("kafka1", "kafka2", "kafka3")
 AWAY = "cannot be asked over SSH: timed out"
@@ -393,3 +395,23 @@ def test_what_changed_while_the_operator_was_asked_ends_it(obstacle, says, clust
     with pytest.raises(OSError, match=f"trades/3: {says}, and nothing was changed"):
         rescue._elect(cluster, Console(file=io.StringIO()), [(stranded(), plan)])
     assert done == [("trades", 3, 2, False)]
+
+
+@pytest.mark.parametrize(("refuses", "known"), [(False, 9400), (True, None)])
+def test_the_loss_includes_what_was_consumed_of_a_leaderless_partition(
+    cluster, monkeypatch, refuses, known
+):
+    kafka = Kafka(trades=1)
+    kafka.commit(next(iter(cluster.consumers)), "trades", 9400)
+    kafka.leaderless("trades")
+    if refuses:
+        errors = [KafkaError.GROUP_AUTHORIZATION_FAILED] * len(cluster.consumers)
+        kafka.refuse(*errors, request=OFFSET_FETCH)
+    state = SimpleNamespace(leader=-1, replicas=(1, 2), isr=(1,))
+    seen = SimpleNamespace(brokers={2}, states={"trades-0": state})
+    copies = {"kafka2": {"trades-0": Copy(14, 9346, 9346)}}
+    monkeypatch.setattr(Cluster, "bootstrap", kafka.bootstrap)
+    monkeypatch.setattr(rescue, "_partitions", lambda _: seen)
+    monkeypatch.setattr(rescue, "_copies", lambda *_: (copies, {"kafka1": AWAY}))
+    (found,) = rescue.stranded(cluster)
+    assert election(found) == Election("kafka2", 9346, known)
