@@ -27,6 +27,9 @@ standfastctl/cluster/roll/gates.py:
     - why: A consumer that stands still after a change is found.
       text: if stuck
       becomes: if False
+    - why: A script whose topics cannot be read is not well.
+      text: began.ends.get(t) and seen.ends.get(t)
+      becomes: began.ends.get(t)
     - why: A host that was not asked opens no gate.
       text: if host in seen.machines
       becomes: if True

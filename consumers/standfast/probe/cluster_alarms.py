@@ -21,6 +21,7 @@ SECOND = 600.0  # seconds by which the second machine waits longer
 WRONG = 5.0  # seconds by which a clock may be wrong
 LATE = 60.0  # seconds that a record may wait for a consumer
 SHOWN = 3  # partitions that are named
+UNKNOWN = ""  # in place of a cause's sentence: its alarm is neither raised nor ended
 
 
 @dataclass(frozen=True)
@@ -30,7 +31,7 @@ class Seen:
     `voters`: each voter's mode; "" if it does not serve, None if it does not answer.
     `brokers`: whether each answers. `partitions`: one broker's view; None if not read, or if a
     guardian reports them. `waiting`: the age in seconds of each consumer's oldest unread record;
-    None if any is unknown. `disks`: what is wrong with this machine's disks. `clock`: by how many
+    None where unknown. `disks`: what is wrong with this machine's disks. `clock`: by how many
     seconds this machine's clock may be wrong. `weak`: the applications' unsafe topics.
     `outgrown`: the inventory's sizes that this machine's replicas exceed. Both are None if unknown.
     `title` names the kind of voters. `unlisted`: brokers that answer, and that no other one lists.
@@ -41,7 +42,7 @@ class Seen:
     brokers: Mapping[str, bool] = field(default_factory=dict)
     partitions: Mapping[str, Partition] | None = None
     min_isr: int = 1
-    waiting: Mapping[str, float] | None = None
+    waiting: Mapping[str, float | None] | None = None
     disks: tuple[str, ...] = ()
     clock: float = 0.0
     weak: Sequence[str] | None = None
@@ -117,10 +118,11 @@ def late(seen: Seen) -> Found:
     """Consumers that do not keep up, or run nowhere."""
     if seen.waiting is None:
         return None
-    return {
+    unknown = [f"late-{name}" for name, seconds in seen.waiting.items() if seconds is None]
+    return dict.fromkeys(unknown, UNKNOWN) | {
         f"late-{name}": f"the oldest record that {name} has not read is {seconds / 60:.0f} min old"
         for name, seconds in seen.waiting.items()
-        if seconds > LATE
+        if seconds is not None and seconds > LATE
     }
 
 
@@ -211,6 +213,8 @@ class States:
                 continue
             rank = seen.rank() if state.shared else 0
             for cause, sentence in found.items():
+                if sentence == UNKNOWN:
+                    continue
                 since = self._since.setdefault(cause, now)
                 said = self._said.get(cause)
                 again = said is None or (rank == 0 and now - said >= HOUR)

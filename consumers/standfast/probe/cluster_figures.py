@@ -58,15 +58,22 @@ def of_servers(
             yield from (sample(what, of[ids[name]], machine=name) for what, of in counts.items())
 
 
+def lag_seconds(answer: Mapping[str, Any], name: str, now: float) -> float | None:
+    """Return the age of a group's oldest unread record; None if no partition of it was read."""
+    group = answer["groups"][name]
+    if "complaint" in group or not any(map(answer["ends"]["ends"].get, group["committed"])):
+        return None
+    return max(0.0, now - float(group["waiting"] or now))
+
+
 def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
     """Yield each readable group's lag from `standfast ask`'s answer; `now` in Unix seconds."""
     ends = answer.get("ends", {}).get("ends", {})
     for name, group in answer.get("groups", {}).items():
-        if "complaint" not in group:
+        if (waits := lag_seconds(answer, name, now)) is not None:
             read = [(t, p, at) for t, of in group["committed"].items() for p, at in of.items()]
             lag = sum(max(0, ends[topic][partition] - at) for topic, partition, at in read)
             yield sample("consumer_lag_records", lag, consumer=name)
-            waits = max(0.0, now - (group["waiting"] or now))
             yield sample("consumer_lag_seconds", waits, consumer=name)
 
 

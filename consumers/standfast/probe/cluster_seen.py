@@ -43,7 +43,7 @@ class Cluster(Turns):
         super().__init__("the watch", EVERY)
         self._host, self._disks = host, disks
         self._states = States(told(ALERTS))
-        self._waiting: Mapping[str, float] | None = None
+        self._waiting: Mapping[str, float | None] | None = None
         self._weak: list[str] | None = None
         self._asked = -GROUPS
         self._before: Seen | None = None
@@ -167,14 +167,11 @@ def _printed(command: Sequence[str]) -> Any:
         return None
 
 
-def waiting(answer: Mapping[str, Any]) -> dict[str, float] | None:
-    """Return the age in seconds of each consumer's oldest unread record; None if any is unknown."""
-    try:
-        since = {name: known["waiting"] for name, known in answer["groups"].items()}
-    except KeyError:
+def waiting(answer: Mapping[str, Any]) -> dict[str, float | None] | None:
+    """Return the age in seconds of each consumer's oldest unread record; None where unknown."""
+    if "groups" not in answer:
         return None
-    now = time.time()
-    return {name: now - at if at is not None else 0.0 for name, at in since.items()}
+    return {name: figures.lag_seconds(answer, name, time.time()) for name in answer["groups"]}
 
 
 def told(path: Path) -> list[str]:

@@ -264,13 +264,13 @@ def progress(
         if now.complaint:
             found.append(Finding(name, "its group's positions", now.complaint, where))
             continue
-        if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
-            continue  # this script keeps its offsets outside Kafka
         topics = cluster.consumers[name].topics
-        if unknown := [topic for topic in topics if not began.ends.get(topic)]:
+        if unknown := [t for t in topics if not (began.ends.get(t) and seen.ends.get(t))]:
             why = f"nobody told of {listed(unknown)}"
             found.append(Finding(name, "to know how long its topics are", why, where))
             continue
+        if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
+            continue  # this script keeps its offsets outside Kafka
         stuck = [
             f"{topic}/{partition}"
             for topic in topics

@@ -287,6 +287,14 @@ def test_a_consumer_is_not_well_where_nobody_told_how_long_its_topics_are() -> N
     assert "nobody told of trades" in found
 
 
+def test_a_script_keeps_its_offsets_elsewhere_only_if_its_topics_were_read():
+    began, due = seen("healthy"), step("kafka1", "large-trades")
+    none = replace(began, groups={"large-trades": GroupSeen({"trades": {}})})
+    assert said(gates.after(CLUSTER, none, due, began)) == ""
+    unread = replace(none, ends={"trades": {}})
+    assert "nobody told of trades" in said(gates.after(CLUSTER, unread, due, began))
+
+
 def test_a_broker_is_well_again_only_when_its_copies_are_in_sync() -> None:
     behind = with_partition((2, 3), leader=2)
     found = said(gates.after(CLUSTER, behind, step("kafka1"), behind))

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from standfast.probe import cluster_seen
+from standfast.probe import cluster_figures, cluster_seen
 from standfast.probe.cluster_alarms import Seen, States
-from standfast.servers import questions
+from standfast.servers import ask_kafka, questions
 from standfast.servers.local import Host
 from standfast.servers.questions import Partition
 from standfast.supervision import HOUR
@@ -221,6 +221,23 @@ def test_how_long_records_wait_is_asked_in_a_process_of_its_own() -> None:
     assert found["reads"] == 0
     assert 0 < found["stands"] < 600
     assert cluster_seen.waiting(cluster_seen.asked(host, (sys.executable, "-c", ""))) is None
+
+
+def test_a_topic_without_leaders_gives_no_lag_and_does_not_end_the_alarm():
+    kafka = Kafka(trades=1, quotes=1)
+    kafka.send("trades", b"1")
+    kafka.leaderless("trades")
+    answer = ask_kafka.groups({"a": ["trades"], "b": ["quotes"]}, [kafka.bootstrap])
+    assert {one.labels["consumer"] for one in cluster_figures.of_consumers(answer, 0)} == {"b"}
+    words = States(["late-a", "late-b"]).take(seen(waiting=cluster_seen.waiting(answer)), 0)
+    assert [(word.cause, word.over) for word in words] == [("late-b", True)]
+
+
+def test_an_unreadable_group_does_not_hide_a_late_one():
+    late = {"committed": {"trades": {"0": 1}}, "waiting": 1.0}
+    groups = {"a": {"complaint": "no coordinator"}, "b": late}
+    waiting = cluster_seen.waiting({"groups": groups, "ends": {"ends": {"trades": {"0": 9}}}})
+    assert [cause for _, cause, _ in told(seen(waiting=waiting), 6)] == ["late-b"]
 
 
 def test_a_late_consumers_end_is_told_by_whoever_told_of_it(
