@@ -40,9 +40,19 @@ def command(**changed: object) -> str:
     if not _running:  # a program calls the task's function
         return "the same command"
     words, options = _running[-1]
-    flags = [
-        f"--{key.replace('_', '-')}" + ("" if value is True else f"={value}")
-        for key, value in {**options, **changed, "yes": False}.items()
+    return shlex.join(words) + flags({**options, **changed, "yes": False})
+
+
+def kept(*names: str) -> dict[str, object]:
+    """Return those of these options that the running command was given, for a following one."""
+    options = _running[-1][1] if _running else {}
+    return {name: options[name] for name in names if name in options}
+
+
+def flags(options: Mapping[str, object]) -> str:
+    """Return the options as typed in a shell, each after a space. It omits those that are False."""
+    return "".join(
+        " " + shlex.quote(f"--{key.replace('_', '-')}" + ("" if value is True else f"={value}"))
+        for key, value in options.items()
         if value is not False
-    ]
-    return shlex.join([*words, *flags])
+    )

@@ -47,20 +47,21 @@ def command(names: Iterable[str], without: Iterable[str] = (), discard: bool = F
 
 
 def route(
-    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool = False
+    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool = False, flags: str = ""
 ) -> Route | Refused:
     """Decide how the machines `names` are replaced, or why not yet. With `discard` the operator
-    gives up the partitions that had every replica on them.
+    gives up the partitions that had every replica on them. A suggested replacement ends in `flags`.
     """
-    again = command(names, cluster.without, discard)
+    again = command(names, cluster.without, discard) + flags
     if more := [name for name in losses.to_replace(cluster, seen) if name not in names]:
         together = [name for name in cluster.nodes if name in (*names, *more)]
-        return Refused(f"{listed(more)} must be replaced too", command(together, cluster.without))
+        why = f"{listed(more)} must be replaced too"
+        return Refused(why, command(together, cluster.without) + flags)
     outside = losses.removed(cluster, seen)
     others = [name for name in cluster.present if name not in (*names, *outside)]
     if silent := [name for name in others if seen.silence(name)]:
         why = f"{silent[0]} cannot be asked: {seen.silence(silent[0])}"
-        without = command(names, {*cluster.without, *silent}, discard)
+        without = command(names, {*cluster.without, *silent}, discard) + flags
         return Wait(why, f"switch {listed(silent)} on; if that takes days: {without}")
     if not any(losses.has_log(seen, name) for name in cluster.hosts):
         return _anew(cluster, names, discard)
@@ -80,7 +81,7 @@ def route(
         *health.unread(seen.topics),
     ]:
         return Wait(f"another machine is ill: {ill[0]}", f"standfastctl status; then {again}")
-    return _partitions(cluster, names, seen, discard) or Route.JOIN
+    return _partitions(cluster, names, seen, discard, again) or Route.JOIN
 
 
 def _anew(cluster: Cluster, names: Sequence[str], discard: bool) -> Route | Refused:
@@ -111,10 +112,10 @@ def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Ref
 
 
 def _partitions(
-    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool
+    cluster: Cluster, names: Sequence[str], seen: Snapshot, discard: bool, again: str
 ) -> Refused | None:
     """Refuse where a partition depends on a destroyed disk, or is not healthy elsewhere."""
-    again, empty = command(names, cluster.without, discard), _empty(cluster, names, seen)
+    empty = _empty(cluster, names, seen)
     alive, dead = seen.registry.brokers.keys() - empty.keys(), cluster.dead_brokers
     lost = hopeless(cluster, names, seen)
 
@@ -137,7 +138,7 @@ def _partitions(
         return Loss(why, f"{rescue}; then {again}")
     if lost and not discard:
         why = f"every replica of {places(lost)} was destroyed: all records there are lost"
-        return Loss(f"{why}, and these can begin empty", command(names, cluster.without, True))
+        return Loss(f"{why}, and these can begin empty", f"{again} --discard")
     # Do not require min ISR: a new machine's replica may be what restores it.
     excused = dead | {host.broker_id for name, host in cluster.hosts.items() if name in names}
     if late := health.partitions(

@@ -12,7 +12,7 @@ import shlex
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -22,7 +22,7 @@ from standfast.audit.union import Total, union
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
-from standfastctl import connect, tasks
+from standfastctl import connect, resume, tasks
 from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
 from standfastctl.cluster.model import Cluster, Promise
 from standfastctl.cluster.roll.commands import tool
@@ -106,10 +106,13 @@ def audit(
     followed = spools.follow(cluster, states, audits, lambda name: tally(cluster, name))
     left_out = [name for name in cluster.producers if name in cluster.without]
     followed = replace(followed, unread=unread | followed.unread, left_out=left_out)
+    scope = resume.kept("collector", "topic", "since", "until", "without")
+    if asked.since is not None:  # an age such as 2h would skip records by then
+        scope["since"] = datetime.fromtimestamp(asked.since // 1000, UTC).isoformat()
     if book is None:
-        return Found(cluster, audits, spools=followed)
+        return Found(cluster, audits, spools=followed, scope=scope)
     unlogged = book.acknowledged - sequences(cluster, topic, book.feed)
-    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged, followed)
+    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged, followed, scope)
 
 
 def _spools(

@@ -12,7 +12,6 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any
 
 from rich.console import Console
@@ -41,7 +40,6 @@ def main(
 ) -> int:  # fmt: skip
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
-    again = _again(since)
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     note(cluster, found.audits, not (since or until))
@@ -57,7 +55,7 @@ def main(
     if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
-    with ending("refill", again):
+    with ending("refill", resume.command(**found.scope)):
         code = bring_all(cluster, console, found, missing, rate, conflicts)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
@@ -66,13 +64,6 @@ def main(
                     "next: standfastctl audit; the alarm ends with an audit of the whole log"
                 )
         return code
-
-
-def _again(since: str) -> str:
-    """Return the command that resumes. An age such as 2h would skip records by then."""
-    if (begins := auditing.moment("--since", since)) is None:
-        return resume.command()
-    return resume.command(since=datetime.fromtimestamp(begins // 1000, UTC).isoformat())
 
 
 def with_displaced(audit: Audit) -> Audit:

@@ -13,7 +13,7 @@ from rich.text import Text
 
 from standfast.audit.together import Audit, Opened, Partition
 from standfast.ranges import Ranges
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.audit.spools import Spools
 
@@ -39,6 +39,7 @@ class Found:
     acknowledged: int = 0
     unlogged: Ranges = field(default_factory=Ranges)
     spools: Spools = field(default_factory=Spools)
+    scope: Mapping[str, object] = field(default_factory=dict)  # a refill's options for the same
 
     def count(self, what: str) -> int:
         """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
@@ -84,7 +85,7 @@ def show(console: Console, found: Found) -> None:
         words = f"{found.ledger}: {found.acknowledged:,} acknowledged, {lost:,} not in the log"
         more = f": sequences {found.unlogged.text(NAMED)}" if lost else ""
         console.print(Text(words + more, "bold red" if lost else ""))
-    console.print(Text(verdict(found), COLOURS.get(found.code, "bold red")))
+    console.print(Text(verdict(found), COLOURS.get(found.code, "bold red")), soft_wrap=True)
 
 
 def _spools(console: Console, spools: Spools) -> None:
@@ -205,6 +206,9 @@ def verdict(found: Found) -> str:
     waiting, dead = found.count("waiting"), found.count("dead")
     later = f"; {waiting:,} not collected yet" if waiting else ""
     held = f"the sinks hold {many(found.count('log') - waiting - dead, 'record')} of the log"
+    refill = f"standfastctl refill{resume.flags(found.scope)}"
+    untimed = resume.flags({**found.scope, "since": False, "until": False})
+    retry = f"standfastctl refill{untimed} --dead-letters"
     if found.unasked:
         return "not every host could be asked, so what is missing is not known"
     if found.code == 0:
@@ -213,24 +217,22 @@ def verdict(found: Found) -> str:
         aside = many(found.spools.count("set_aside"), "set-aside record")
         return f"whole but for {aside}: {held}{later}; next: {DISMISS}"
     if found.code == 3:
-        remedy = "mend their cause, then standfastctl refill --dead-letters"
+        remedy = f"mend their cause, then {retry}"
         return f"whole but for {many(dead, 'dead letter')}: {held}{later}; next: {remedy}"
     if missing := found.count("missing"):
-        return f"{many(missing, 'record')} missing{later}; next: standfastctl refill"
+        return f"{many(missing, 'record')} missing{later}; next: {refill}"
     if found.unlogged:
         lost = many(len(found.unlogged), "acknowledged record")
         return f"{lost} not in the log: keep every disk and the ledger"
     if gone := found.count("gone"):
         return f"{many(gone, 'record')} lost: older than the log, and in no sink{later}"
     if cut := found.count("cut"):
-        remedy = (
-            "mend their cause, and standfastctl refill --dead-letters before the log deletes them"
-        )
+        remedy = f"mend their cause, and {retry} before the log deletes them"
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
         remedy = "read docs/sinks.md#changed-and-stray-rows before you delete any"
         if found.count("displaced"):
-            remedy = f"after a rescue, standfastctl refill --conflicts; otherwise {remedy}"
+            remedy = f"after a rescue, {refill} --conflicts; otherwise {remedy}"
         return f"{many(wrong, 'record')} of the sinks not as in the log{later}; next: {remedy}"
     if missing := found.spools.count("missing"):
         remedy = "keep every disk, and resend them from their source"

@@ -189,9 +189,9 @@ class Replacement:
 
     def route(self, seen: Snapshot, seconds: float = 0) -> Route:
         """Return the route, or exit with its refusal. Waits `seconds` for the others to heal."""
-        doubts = ELECTS
+        doubts, flags = ELECTS, resume.flags(resume.kept("rate"))
         for _ in turns(seconds, ensemble.EVERY):
-            how = route(self.cluster, self.names, seen, self.discard)
+            how = route(self.cluster, self.names, seen, self.discard, flags)
             doubts -= isinstance(how, Loss)
             if not (seconds and doubts and isinstance(how, Wait | Loss)):
                 break

@@ -1,4 +1,4 @@
-"""The command that an interrupted one suggests does what was asked, and no more."""
+"""The command that another one suggests does what was asked, and no more."""
 
 import re
 import shlex
@@ -8,17 +8,20 @@ from unittest.mock import MagicMock
 import pytest
 from invoke import Context
 
+from standfast.audit.together import together
 from standfastctl import connect, resume, tasks
 from standfastctl.cli import arguments
 from standfastctl.commands import COMMANDS
 from standfastctl.queries import ask
 from standfastctl.tasks import lock
-from standfastctl.tasks.audit import audit, refill
+from standfastctl.tasks.audit import audit, refill, screen
 from standfastctl.tasks.migration import migrate
 from standfastctl.tasks.recovery import ensemble, rescue
 from standfastctl.tasks.replace.replace import Replacement
 from standfastctl.tasks.roll.roll import Roll, Stopped
 from tests.unit import migration_base
+from tests.unit.standfast.audit.test_audit import answer
+from tests.unit.tasks.replace.test_replace import looks
 from tests.unit.verify_base import lab
 
 CONTACTS = [
@@ -46,12 +49,12 @@ def suggested(monkeypatch, capsys):
     for owner, name in CONTACTS:
         monkeypatch.setattr(owner, name, MagicMock(side_effect=KeyboardInterrupt))
 
-    def suggested(line):
+    def suggested(line, ending=" goes on from"):
         name, given = parsed(line)
         with pytest.raises(SystemExit):
             COMMANDS[name].task.body(Context(), **given)
-        said = capsys.readouterr().err
-        found = re.search(r".*standfastctl (.*) goes on from", said)
+        said = "".join(capsys.readouterr())
+        found = re.search(rf".*standfastctl (.*?)(?:{ending})", said)
         assert found, said
         return parsed(found[1])
 
@@ -97,7 +100,7 @@ def test_a_roll_that_is_a_step_suggests_the_command_that_has_more_steps(suggeste
 
 
 def test_a_refill_keeps_its_limits_and_begins_at_the_same_time(suggested, monkeypatch):
-    monkeypatch.setattr(audit, "audit", lambda *_: MagicMock(unasked={}, count=lambda _: 5))
+    monkeypatch.setattr(audit, "ask", lambda *_: together([answer()], {}))
     for owner, name in [(refill, "show"), (refill, "note"), (lock, "announce")]:
         monkeypatch.setattr(owner, name, MagicMock())
     line, before = "refill --collector archive --topic trades --rate 0.5", time.time()
@@ -105,3 +108,56 @@ def test_a_refill_keeps_its_limits_and_begins_at_the_same_time(suggested, monkey
     assert {**given, "since": ""} == parsed(line)[1]
     assert given["since"].endswith("+00:00")
     assert before - 61 <= audit.moment("", given["since"]) / 1000 <= time.time() - 60
+
+
+@pytest.mark.parametrize(
+    ("state", "bare", "hosts", "then"),
+    [
+        ("machine-dead", ["kafka2"], "kafka1", "kafka1,kafka2"),
+        ("machine-dead", [], "kafka1", "kafka1 --without kafka2"),
+        ("broker-missing", ["witness1"], "witness1", "witness1"),
+    ],
+)
+def test_a_refused_replacement_keeps_its_throttle(state, bare, hosts, then, suggested, monkeypatch):
+    """Not --off: the operator's word does not cover a machine that the suggestion adds."""
+    looks(monkeypatch, state, *bare)
+    found = suggested(f"replace {hosts} --off --rate 2MB", ending="\n")
+    assert found == parsed(f"replace {then} --rate 2MB")
+
+
+TIME = "--since 2026-01-02T03:04:05+00:00 --until '2026-01-03 00:00'"
+LETTER = {"dead": {"bad": [[9, 9]]}}
+
+
+@pytest.fixture
+def after_audit(suggested, monkeypatch):
+    """Audits a sink that lacks one record, and returns the suggestion, parsed."""
+    monkeypatch.setattr(audit, "note", MagicMock())
+    monkeypatch.setattr(screen, "stored_at", lambda *_: {})
+
+    def after_audit(options, **fault):
+        found = together([answer(stored=[[0, 8]], **fault)], {})
+        monkeypatch.setattr(audit, "ask", lambda *_: found)
+        return suggested(f"audit {options}", ending="\n|;| before")
+
+    return after_audit
+
+
+@pytest.mark.parametrize(
+    ("fault", "options"),
+    [
+        ({}, TIME),
+        ({"changed": [[9, 9]]}, f"{TIME} --conflicts"),
+        (LETTER, "--dead-letters"),
+        ({**LETTER, "cut": [[9, 9]]}, "--dead-letters"),
+    ],
+)
+def test_an_audit_suggests_a_refill_of_its_own_scope(fault, options, after_audit):
+    scope = "--collector collector --topic trades --without kafka3"
+    assert after_audit(f"{scope} {TIME}", **fault) == parsed(f"refill {scope} {options}")
+
+
+def test_that_refill_begins_where_the_audit_did(after_audit):
+    _, given = after_audit("--since 1m")
+    assert given["since"].endswith("+00:00")
+    assert audit.moment("", given["since"]) / 1000 <= time.time() - 60
