@@ -35,7 +35,7 @@ from typing import Any, TypeVar
 from rich.console import Console
 from rich.text import Text
 
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
@@ -94,16 +94,17 @@ def following(found: Plan) -> str:
     """Return the command to type next, or "" if there is nothing to do."""
     if any(refusal.what in STANDS for refusal in found.refused):
         return "standfastctl status: it says who comes back next, and how"
-    deploy = allow.command(found.allow) if found.allow else "standfastctl deploy"
+    same = resume.flags(resume.kept("without"))
+    deploy = allow.command(found.allow) if found.allow else f"standfastctl deploy{same}"
     if found.refused and all(refusal.allow for refusal in found.refused):
         return f"put back what is refused; or, if you mean it: {deploy}"
     if found.refused:
-        return "put back what is refused, then standfastctl plan"
+        return f"put back what is refused, then standfastctl plan{same}"
     if found.unasked:
-        return "mend what could not be asked, then standfastctl plan"
+        return f"mend what could not be asked, then standfastctl plan{same}"
     if found.deploys:
-        return f"{deploy}, then standfastctl roll" if found.steps else deploy
-    return "standfastctl roll" if found.steps else ""
+        return f"{deploy}, then standfastctl roll{same}" if found.steps else deploy
+    return f"standfastctl roll{same}" if found.steps else ""
 
 
 def kinds(steps: Iterable[Step]) -> dict[str, list[Step]]:

@@ -178,7 +178,8 @@ class Roll:
         if missing := self.missing(seen):
             connect.die(
                 f"roll: the inventory asks for other files than are staged ({names_of(missing)}): "
-                "standfastctl deploy, then standfastctl roll"
+                f"standfastctl deploy{resume.flags(resume.kept('without'))}, then "
+                f"standfastctl roll{resume.flags(resume.kept('only', 'wait', 'without'))}"
             )
 
     def held_back(self, seen: Snapshot) -> list[str]:

@@ -20,6 +20,7 @@ from standfastctl.tasks.recovery import ensemble, rescue
 from standfastctl.tasks.replace.replace import Replacement
 from standfastctl.tasks.roll.roll import Roll, Stopped
 from tests.unit import migration_base
+from tests.unit.snapshots_base import seen
 from tests.unit.standfast.audit.test_audit import answer
 from tests.unit.tasks.replace.test_replace import looks
 from tests.unit.verify_base import lab
@@ -161,3 +162,13 @@ def test_that_refill_begins_where_the_audit_did(after_audit):
     _, given = after_audit("--since 1m")
     assert given["since"].endswith("+00:00")
     assert audit.moment("", given["since"]) / 1000 <= time.time() - 60
+
+
+def test_a_roll_that_needs_a_deploy_first_keeps_its_selection(suggested, monkeypatch):
+    monkeypatch.setattr("standfastctl.tasks.roll.roll.Journal", MagicMock())
+    monkeypatch.setattr("standfastctl.tasks.roll.roll.Lock", MagicMock())
+    monkeypatch.setattr(Roll, "missing", lambda *_: [("kafka1", "guardian")])
+    monkeypatch.setattr(Roll, "run", lambda self, _: self.refuse(seen("healthy")))
+    line = "roll --only guardian --wait 900 --without app1"
+    assert suggested(line, ending=", then") == parsed("deploy --without app1")
+    assert suggested(line, ending="\n") == parsed(line)

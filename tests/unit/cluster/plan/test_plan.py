@@ -16,6 +16,7 @@ from rich.console import Console
 
 from standfast.servers.quotas import Quota
 from standfast.topics import plan as topicplan
+from standfastctl import resume
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.observed.seen import (
@@ -291,6 +292,14 @@ def test_a_service_that_does_not_run_and_changes_is_the_rolls_and_comes_first() 
     ]
     assert following(found) == "standfastctl deploy, then standfastctl roll"
     assert "it does not run, and comes first" in shown(found)
+
+
+def test_the_next_commands_leave_out_the_same_machines(monkeypatch):
+    found = planned(seen(), kafka=RESTART)
+    monkeypatch.setenv("WITHOUT", "app1")
+    with resume.running("plan", {}, {}):
+        said = following(found)
+    assert said == "standfastctl deploy --without=app1, then standfastctl roll --without=app1"
 
 
 def test_of_a_start_nothing_is_said_to_need_no_restart() -> None:
