@@ -50,11 +50,11 @@ def suggested(monkeypatch, capsys):
     for owner, name in CONTACTS:
         monkeypatch.setattr(owner, name, MagicMock(side_effect=KeyboardInterrupt))
 
-    def suggested(line, ending=" goes on from"):
+    def suggested(line, ending=" goes on from", stream="err"):
         name, given = parsed(line)
         with pytest.raises(SystemExit):
             COMMANDS[name].task.body(Context(), **given)
-        said = "".join(capsys.readouterr())
+        said = getattr(capsys.readouterr(), stream)
         found = re.search(rf".*standfastctl (.*?)(?:{ending})", said)
         assert found, said
         return parsed(found[1])
@@ -139,7 +139,7 @@ def after_audit(suggested, monkeypatch):
     def after_audit(options, **fault):
         found = together([answer(stored=[[0, 8]], **fault)], {})
         monkeypatch.setattr(audit, "ask", lambda *_: found)
-        return suggested(f"audit {options}", ending="\n|;| before")
+        return suggested(f"audit {options}", ending="\n|;| before", stream="out")
 
     return after_audit
 
