@@ -117,9 +117,10 @@ def election(
         return f"no copy can be used: {_why(found)}; switch on whoever holds one"
     known_to_be = {*found.isr, *found.copies, *gone}
     if others := [host for host in found.replicas if host not in known_to_be]:
+        destroyed = ",".join([*gone, *others])
         return (
             f"{listed(others)} could not be asked, and may hold more: switch it on first, or where "
-            f"its disk is destroyed as well: standfastctl rescue --gone {','.join(others)}"
+            f"its disk is destroyed as well: standfastctl rescue --gone {destroyed}"
         )
     best = max(used, key=lambda host: (used[host].epoch, used[host].end, host in found.alive))
     if best not in found.alive and best not in held:  # Kafka would elect a shorter replica

@@ -101,6 +101,12 @@ def test_another_host_that_is_destroyed_as_well_is_not_waited_for() -> None:
     assert isinstance(election(found, ["kafka3"]), Election)
 
 
+def test_the_suggested_rescue_keeps_the_hosts_that_were_called_destroyed():
+    found = stranded(replicas=(*HOSTS, "kafka4"), copies={"kafka2": Copy(14, 9346)})
+    suggested = election(found, ["kafka3"]).rpartition(" --gone ")[2]
+    assert isinstance(election(found, suggested.split(",")), Election)
+
+
 def test_nobody_is_to_be_switched_on_where_every_replica_is_destroyed() -> None:
     found = stranded(replicas=HOSTS[:2], copies={}, silent=dict.fromkeys(HOSTS[:2], AWAY))
     assert election(found, ["kafka1"]).endswith("switch on whoever holds one")
