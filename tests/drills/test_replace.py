@@ -80,6 +80,16 @@ def test_a_destroyed_machine_is_replaced_by_one_command(
     assert "nothing to replace" in again.text
 
 
+def test_a_host_is_replaced_while_another_is_off(whole, cluster, lab):
+    off, name, *_ = cluster.hosts
+    whole.kill(off)
+    whole.flows()
+    words = replaced(whole, lab, name)
+    assert f"replace {name} --without={off}" in fab(cluster.path, *words).text
+    went_well(fab(cluster.path, *words, f"--without={off}", seconds=LONGEST))
+    whole.boot([off])
+
+
 def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     whole: Ground, cluster: Cluster, lab: Lab, tmp_path: Path, figure: Figure
 ) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,7 @@ from standfastctl.connect import authority
 from standfastctl.drills.fab import Done, Running, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.tasks.deploy import deploy
 from standfastctl.verify import enforced
 from tests.drills.own_topic import send, topic
@@ -48,7 +50,7 @@ def destroy(cluster: Cluster) -> None:
     """Every voter at once: the brokers go on without, for as long as nobody has to be elected."""
     unit, data = cluster.quorum.unit, DATA[cluster.metadata]
     command = sh(f"systemctl kill -s KILL {unit}", f"systemctl stop {unit}", f"rm -r {data}")
-    everywhere(cluster.voters, lambda name: connect.run(cluster, name, command, 60))
+    everywhere(cluster.there(cluster.voters), lambda name: connect.run(cluster, name, command, 60))
 
 
 def went_well(done: Done) -> Done:
@@ -87,6 +89,20 @@ def test_without_a_backup_the_disks_say_all_that_matters(whole: Ground, cluster:
             running.says(word, 120)
             running.kill()
     went_well(fab(cluster.path, "restore", "none"))
+
+
+def test_a_witness_that_was_left_out_returns_with_old_data_and_follows(whole, cluster):
+    away = list(cluster.witnesses)[-1]
+    whole.kill(away)
+    whole.flows()
+    destroy(replace(cluster, without=frozenset([away])))
+    refused = fab(cluster.path, "restore", "none")
+    assert refused.code == 1
+    assert "--without" in refused.text
+    went_well(fab(cluster.path, "restore", "none", f"--without={away}"))
+    whole.flows()
+    whole.boot([away])
+    wait_until(lambda: fab(cluster.path, "status").code == 0, LONG, f"{away} to follow")
 
 
 def test_a_key_that_is_revoked_after_a_restore_writes_through_no_broker(
