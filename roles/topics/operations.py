@@ -38,7 +38,8 @@ def apply(tool: str, wanted: FileSet) -> Iterator[str | FunctionCommand]:
     if known and not unset and differences(host) == "[]":
         host.noop("the topics are as listed")
         return
-    command = shlex.join([tool, "topics", TOPICS, *unset])
+    without = [f"--without={broker}" for broker in sorted(cluster().dead_brokers)]
+    command = shlex.join([tool, "topics", TOPICS, *unset, *without])
     yield FunctionCommand(consented, (command, machines), {})
     yield f"{command} --apply"
 

@@ -22,8 +22,10 @@ from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
 from standfastctl.drills import deploys
 from standfastctl.drills.fab import Running, fab
+from standfastctl.drills.ground import Ground
 from standfastctl.drills.stream import Stream
 from standfastctl.queries import ask
+from tests.drills.conftest import nothing_is_lost
 from tests.drills.own_topic import fill
 from tests.lab.conftest import Figure
 
@@ -112,3 +114,26 @@ def test_a_fourth_broker_joins_and_goes(
     cleaned = fab(cluster.path, "remove", NEW, "--clean")
     assert cleaned.code == 0, cleaned.text
     assert connect.run(cluster, NEW, "find /etc /opt -name '*standfast*'") == ""
+
+
+@pytest.mark.usefixtures("three")
+def test_a_spare_broker_stands_in_for_one_that_is_off(cluster, lab, tmp_path):
+    def held_after(*words):
+        done = fab(cluster.path, *words)
+        assert done.code == 0, done.text
+        return Counter(broker for of in replicas(cluster).values() for broker in of)
+
+    with Stream(cluster, tmp_path, name="spare", rate=RATE) as stream:
+        it = Ground(cluster, lab, stream, tmp_path / "faults.jsonl", print)
+        stream.start()
+        it.flows()
+        it.kill("kafka2")
+        it.flows()
+        assert set(held_after("add", NEW, "--without=kafka2")) == {1, 3, 4}
+        it.boot(["kafka2"])
+        assert 2 not in held_after("deploy", "--yes")
+        held = held_after("add", "kafka2")
+        assert max(held.values()) - held[2] <= 1
+        no_limit_is_left(cluster)
+        nothing_is_lost(it)
+    assert set(held_after("remove", NEW, "--clean")) == {1, 2, 3}

@@ -23,7 +23,11 @@ def test_a_change_goes_on_without_a_dead_machine_and_reaches_it_when_it_is_back(
     made_live(cluster)
     voter = cluster.quorum.service
     changed = inventory_with(
-        cluster, tmp_path, kafka__settings=RESTARTS, **of_voters(cluster, heap="144M")
+        cluster,
+        tmp_path,
+        kafka__settings=RESTARTS,
+        topics__trades__settings={"index.interval.bytes": 8192},
+        **of_voters(cluster, heap="144M"),
     )
     away = list(cluster.hosts)[1]
     others = [name for name in cluster.voters if name != away]

@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -50,7 +50,7 @@ from standfast.topics.rights import AT_ONCE
 
 if TYPE_CHECKING:
     import argparse
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Collection, Iterable, Mapping
 
     from confluent_kafka.admin import AdminClient
 
@@ -84,11 +84,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--unset", nargs=2, action="append", default=[], metavar=("TOPIC", "SETTING"),
         help="remove a setting that the file does not have from a topic; may be repeated",
     )  # fmt: skip
+    parser.add_argument(
+        "--without", type=int, action="append", default=[], metavar="BROKER",
+        help="do not wait for the replicas on the broker with this id; may be repeated",
+    )  # fmt: skip
 
 
 def run(args: argparse.Namespace) -> int:
     """Return 0, or 2 if --check finds differences. Raises Failure: refused, or no answer."""
     desired = unsetting(read(args.config), getattr(args, "unset", ()))
+    desired = replace(desired, without=(*desired.without, *getattr(args, "without", ())))
     admin = clients.admin(desired.bootstrap)
     size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)
     end = time.monotonic() + args.deadline + EACH * size
@@ -156,7 +161,7 @@ def apply(admin: AdminClient, desired: Desired, changes: Iterable[Change]) -> No
         options: dict[str, Any] = {}
         if topic.leaders_by_broker:
             options["replica_assignment"] = [
-                assignment(number, topic.replication, desired.brokers)
+                assignment(number, topic.replication, desired.brokers, desired.without)
                 for number in range(have, topic.partitions)
             ]
         if change.kind == CREATE:
@@ -230,7 +235,7 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
             lacks = [change.sentence for change in differences(desired, look(admin, desired))]
             for name, topic in _cluster(admin, desired).topics.items():
                 if name in names:
-                    lacks += unsettled(name, topic.partitions)
+                    lacks += unsettled(name, topic.partitions, desired.without)
         except Unavailable as error:  # the brokers are busy making them
             lacks = [str(error)]
         if not lacks:
@@ -242,11 +247,11 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
     )
 
 
-def unsettled(name: str, partitions: Mapping[int, Any]) -> list[str]:
-    """Which partitions have no leader, or a replica that is not in sync."""
+def unsettled(name: str, partitions: Mapping[int, Any], without: Collection[int] = ()) -> list[str]:
+    """Which partitions have no leader, or a replica out of sync on a broker not in `without`."""
     lacks = []
     for number, partition in sorted(partitions.items()):
-        behind = sorted(set(partition.replicas) - set(partition.isrs))
+        behind = sorted(set(partition.replicas) - {*partition.isrs, *without})
         if partition.leader < 0:
             lacks.append(f"topic {name} partition {number} has no leader")
         elif behind:

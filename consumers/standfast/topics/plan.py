@@ -5,7 +5,7 @@ from __future__ import annotations
 import fnmatch
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -52,6 +52,7 @@ class Desired:
     each broker they get, and which show a password. `owner` is the brokers' subject, who alone may
     change the top of the tree at the voters `zookeeper`; "" where everybody may. `created` is the
     rule for the applications' own topics; `racks`, by broker id, place their new replicas.
+    `without` are the brokers that are down for days.
     """
 
     bootstrap: tuple[str, ...]
@@ -64,6 +65,7 @@ class Desired:
     owner: str = ""
     created: Created = field(default_factory=Created)
     racks: Mapping[int, str] = field(default_factory=dict)
+    without: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -260,10 +262,14 @@ def _replica_differences(topic: Topic, brokers: tuple[int, ...], found: Actual) 
     return changes
 
 
-def assignment(partition: int, replication: int, brokers: tuple[int, ...]) -> list[int]:
-    """The replicas of a partition where partition i is led by the i-th broker."""
+def assignment(
+    partition: int, replication: int, brokers: Sequence[int], without: Collection[int] = ()
+) -> list[int]:
+    """The replicas of a partition where partition i is led by the i-th broker. A broker in
+    `without` gets one only if the others are too few.
+    """
     first = partition % len(brokers)
-    return [*brokers[first:], *brokers[:first]][:replication]
+    return sorted([*brokers[first:], *brokers[:first]], key=lambda n: n in without)[:replication]
 
 
 def normal(value: str) -> str:

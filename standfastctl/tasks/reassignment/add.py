@@ -40,7 +40,6 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
                 movement.whole()
                 guardians.roll(cluster, lock)  # if it fails, the movement refuses
             movement.run(lock)
-    console.print(
-        f"{host} holds its share; the other services learn of it by a roll\nnext: standfastctl plan"
-    )
+    console.print(f"{host} holds its share; the other services learn of it by a roll")
+    console.print(f"next: standfastctl plan{resume.flags(resume.kept('without'))}")
     return 0

@@ -309,7 +309,7 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
     first = SimpleNamespace(name="kafka1", noop=lambda _: None)
     monkeypatch.setattr(topics, "host", first)
     monkeypatch.setattr(topics, "inventory", SimpleNamespace(get_group=lambda _: [first]))
-    monkeypatch.setattr(topics, "cluster", lambda: None)
+    monkeypatch.setattr(topics, "cluster", lambda: SimpleNamespace(dead_brokers={2}))
     monkeypatch.setattr(topics, "removed", lambda *_: [])
     monkeypatch.setattr(topics, "differences", lambda _: "[]")
     for current, files, done in (
@@ -322,6 +322,7 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
         monkeypatch.setattr(topics, "read", lambda _, here=here: here)
         # The check for consent, then the change.
         assert len(list(topics.apply._inner("/opt/x/standfast", files))) == 2 * done
+    assert list(topics.apply._inner("standfast", wanted))[-1].endswith(" --without=2 --apply")
 
 
 def test_the_topics_are_judged_before_they_are_staged_however_many(tmp_path: Path) -> None:

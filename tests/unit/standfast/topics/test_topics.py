@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import time
 from concurrent.futures import Future
 from contextlib import nullcontext
@@ -243,3 +244,29 @@ def test_brokers_that_answer_late_are_waited_for_but_by_a_check(
     (path := tmp_path / "topics.toml").write_text(FILE)
     with pytest.raises(Failure) if check else nullcontext():
         assert command.run(SimpleNamespace(config=path, check=check, deadline=60)) == 0
+
+
+@pytest.mark.parametrize("without", [2, 3])
+def test_only_the_broker_that_is_left_out_is_not_waited_for(tmp_path, monkeypatch, without):
+    before = [{"trades": replace(WHOLE["trades"], settings={})}]
+    monkeypatch.setattr(command, "look", lambda *_: before.pop() if before else WHOLE)
+    partitions = {0: SimpleNamespace(leader=1, replicas=[2, 1, 3], isrs=[1, 3])}
+    metadata = SimpleNamespace(topics={"trades": SimpleNamespace(partitions=partitions)})
+    admin = SimpleNamespace(
+        list_topics=lambda **_: metadata, incremental_alter_configs=lambda *_, **__: {}
+    )
+    monkeypatch.setattr(command.clients, "admin", lambda _: admin)
+    (path := tmp_path / "topics.toml").write_text(FILE)
+    command.add_arguments(parser := argparse.ArgumentParser())
+    args = parser.parse_args([str(path), "--apply", "--deadline=0", f"--without={without}"])
+    with nullcontext() if without == 2 else pytest.raises(Failure, match=r"on brokers \[2\]"):
+        assert command.run(args) == 0
+
+
+@pytest.mark.parametrize(("without", "replicas"), [((2,), [4, 1, 3]), ((1, 2), [4, 3, 1])])
+def test_a_new_partition_avoids_dead_brokers_but_keeps_its_replica_count(without, replicas):
+    topics, asked = (replace(CANARY, partitions=4),), []
+    four = replace(DESIRED, brokers=(1, 2, 3, 4), topics=topics, without=without)
+    admin = SimpleNamespace(create_partitions=lambda new, **_: asked.extend(new) or {})
+    command.apply(admin, four, differences(four, WHOLE))
+    assert [new.replica_assignment for new in asked] == [[replicas]]
