@@ -51,6 +51,7 @@ class Flight:
     arrivals: dict[str, set[Arrival]] = field(default_factory=dict)
     complaints: dict[str, str] = field(default_factory=dict)
     waited: float = 0.0
+    misplaced: dict[int, str] = field(default_factory=dict)  # not its preferred leader: id to host
 
 
 def landed(flight: Flight, consumer: str, broker: int) -> list[Finding]:
@@ -59,6 +60,8 @@ def landed(flight: Flight, consumer: str, broker: int) -> list[Finding]:
     what = f"canary {flight.token}, partition {partition}"
     if broker in flight.unsent:
         where = f"journalctl -u kafka.service on the host of broker {broker}"
+        if host := flight.misplaced.get(broker):
+            where = f"standfastctl add {host}, which moves the partition to it"
         return [Finding(what, f"acknowledged by broker {broker}", flight.unsent[broker], where)]
     here = [a for a in flight.arrivals.get(consumer, set()) if a.partition == partition]
     if len(here) == len(CODECS) and all(a.broker == broker for a in here):
@@ -111,8 +114,12 @@ def _send(cluster: Cluster, flight: Flight, codec: str) -> dict[int, str]:
     if found.error is not None:
         return dict.fromkeys(unsent, f"topic {topic}: {found.error.str()}")
 
+    names = {host.broker_id: name for name, host in cluster.hosts.items()}
     for broker, partition in flight.partitions.items():
-        leader = found.partitions[partition].leader if partition in found.partitions else -1
+        its = found.partitions.get(partition)
+        if its and its.replicas[:1] != [broker]:
+            flight.misplaced[broker] = names[broker]
+        leader = its.leader if its else -1
         if leader != broker:
             now = f"is led by broker {leader}" if leader >= 0 else "has no leader"
             unsent[broker] = f"partition {partition} {now}, nothing went through broker {broker}"

@@ -33,9 +33,9 @@ ELSEWHERE = (
 
 @dataclass(frozen=True)
 class Topic:
-    """A topic as it should be. With `leaders_by_broker`, the i-th partition's preferred leader is
-    the i-th broker, so that a record to each partition passes through each broker. `unset` names
-    the settings that it must not have.
+    """A topic as it should be. With `leaders_by_broker`, the i-th partition is created with the
+    i-th broker as its leader, so that a record to each partition passes through each broker.
+    `unset` names the settings that it must not have.
     """
 
     name: str
@@ -161,7 +161,7 @@ def differences(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
             expected = f"{topic.partitions} partitions, {topic.replication} replicas each"
             changes.append(Change(topic.name, CREATE, "topic", expected, None))
             continue
-        changes += _replica_differences(topic, desired.brokers, found)
+        changes += _replica_differences(topic, found)
         for name, value in topic.settings.items():
             is_now = found.settings.get(name)
             if is_now is None or normal(is_now) != normal(value):
@@ -239,7 +239,7 @@ def not_known(wanted: Iterable[str], there: Iterable[str]) -> list[Change]:
     return [Change(name, PASSWORD, "password", "set", None) for name in wanted if name not in known]
 
 
-def _replica_differences(topic: Topic, brokers: tuple[int, ...], found: Actual) -> list[Change]:
+def _replica_differences(topic: Topic, found: Actual) -> list[Change]:
     changes: list[Change] = []
     count, wanted = str(len(found.replicas)), str(topic.partitions)
     if len(found.replicas) < topic.partitions:
@@ -247,18 +247,13 @@ def _replica_differences(topic: Topic, brokers: tuple[int, ...], found: Actual) 
         changes.append(Change(topic.name, PARTITIONS, "partitions", wanted, count, why=why))
     elif len(found.replicas) > topic.partitions and not topic.leaders_by_broker:  # a broker went
         changes.append(Change(topic.name, REFUSED, "partitions", wanted, count, None, *FEWER))
-    hold = {broker for replicas in found.replicas for broker in replicas}
-    for number, replicas in enumerate(found.replicas):
-        apart = {"replicas": (topic.replication, len(replicas))}
-        leader = assignment(number, topic.replication, brokers)[0]
-        # A broker without any replica of the topic is new: it leads only after `fab add`.
-        if topic.leaders_by_broker and number < topic.partitions and leader in hold:
-            apart["preferred leader"] = (leader, replicas[0] if replicas else -1)
-        changes += [
-            Change(topic.name, REFUSED, what, str(expected), str(now), number, *ELSEWHERE)
-            for what, (expected, now) in apart.items()
-            if expected != now
-        ]
+    # Where the replicas lie is no difference: `add` and `remove` move them between two deploys.
+    expected = str(topic.replication)
+    changes += [
+        Change(topic.name, REFUSED, "replicas", expected, str(len(of)), number, *ELSEWHERE)
+        for number, of in enumerate(found.replicas)
+        if len(of) != topic.replication
+    ]
     return changes
 
 

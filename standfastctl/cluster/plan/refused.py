@@ -81,9 +81,7 @@ def refusals(
     for path, what in new_warnings(cluster, sets, seen).items():
         why, _, instead = what.partition("; ")
         found.append(Refusal((), path, "not deployed", "new", why, instead or "correct it"))
-    # With changed broker ids every partition would seem to be on the wrong brokers.
-    renumbered = any(BROKER_ID in of for of in differ.values())
-    return found if renumbered else [*found, *of_topics(topics)]
+    return [*found, *of_topics(topics)]
 
 
 # --- a machine ---

@@ -63,7 +63,7 @@ def in_turn(
     partitions: Iterable[Copies], brokers: Sequence[int], dead: Collection[int] = ()
 ) -> list[Move]:
     """Return the moves after which the i-th broker leads partition i, and the next brokers follow.
-    A deploy wants this layout for the canary's topic. `dead` brokers are skipped.
+    `verify` needs this layout for the canary's topic. `dead` brokers are skipped.
     """
     found = []
     for of in partitions:

@@ -10,7 +10,7 @@ from standfast import clients
 from standfast.protocol.requests import Request
 from standfast.servers import questions
 from standfastctl import connect
-from standfastctl.verify.canary import CODECS, Flight, _send
+from standfastctl.verify.canary import CODECS, Flight, _send, landed
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
 
@@ -40,3 +40,12 @@ def test_a_canary_reaches_its_broker_compressed(
     monkeypatch.setattr(connect, "producer", lambda _, s: clients.producer(s, [kafka.bootstrap]))
     assert _send(lab(), Flight("token", {1: 0}), codec) == {}
     assert codec_of_first_batch(kafka.bootstrap, topic) == NUMBERS[codec]
+
+
+def test_a_partition_that_lies_on_another_broker_names_the_command_that_moves_it(monkeypatch):
+    kafka = Kafka(**{lab().canary.name: 2})  # its only broker is 1
+    monkeypatch.setattr(connect, "producer", lambda _, s: clients.producer(s, [kafka.bootstrap]))
+    flight = Flight("token", {1: 0, 2: 1})
+    flight.unsent = _send(lab(), flight, "zstd")
+    assert flight.misplaced == {2: "kafka2"}
+    assert "standfastctl add kafka2" in str(landed(flight, "collector", 2)[0])

@@ -75,7 +75,7 @@ def test_partitions_are_added_and_the_sentence_says_that_keys_move() -> None:
     [
         ("trades", ((2, 1, 3),) * 7, "partitions"),
         ("trades", ((2, 1, 3),) * 5 + ((2, 1),), "partition 5 replicas"),
-        ("canary", ((1, 2, 3), (3, 2, 1), (3, 1, 2)), "partition 1 preferred leader"),
+        ("canary", ((1, 2, 3), (2, 3), (3, 1, 2)), "partition 1 replicas"),
     ],
 )
 def test_what_cannot_be_altered_in_place_is_refused(
@@ -92,14 +92,13 @@ def test_a_broker_that_went_leaves_its_partition_of_the_canary_behind() -> None:
     )
 
 
-def test_a_broker_that_comes_back_leads_its_partition_of_the_canary_later() -> None:
-    four = replace(DESIRED, brokers=(1, 2, 3, 4), topics=(replace(CANARY, partitions=4),))
-    left = (*WHOLE["canary"].replicas, (1, 2, 3))
-    assert differences(four, {"canary": Actual(left, {})}) == []
-    joined = ((1, 2, 3), (2, 3, 4), (3, 4, 1), (1, 4, 2))
-    assert [c.name for c in differences(four, {"canary": Actual(joined, {})})] == [
-        "partition 3 preferred leader"
-    ]
+@pytest.mark.parametrize("brokers", [(1, 2, 3, 4), (0, 1, 2, 3)])
+def test_the_canary_does_not_stop_the_deploy_of_a_new_broker_whatever_its_id(brokers) -> None:
+    four = replace(DESIRED, brokers=brokers, topics=(replace(CANARY, partitions=4),))
+    assert [change.kind for change in differences(four, WHOLE)] == ["partitions"]
+    for last in (assignment(3, 3, brokers), (1, 2, 3)):  # new, or left by a broker that went
+        grown = Actual((*WHOLE["canary"].replicas, tuple(last)), {})
+        assert differences(four, {"canary": grown}) == []
 
 
 @pytest.mark.parametrize("settings", [{}, {"min.insync.replicas": "1"}])
