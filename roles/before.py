@@ -30,7 +30,7 @@ from standfastctl.cluster.fields import open_to_others
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
 from standfastctl.cluster.observed.snapshot import registry
-from standfastctl.cluster.plan import last_stand, metadata_version, occupied
+from standfastctl.cluster.plan import last_stand, metadata_version, occupied, racks
 from standfastctl.cluster.plan.refused import refusals
 from standfastctl.cluster.plan.steps import Step, steps
 from standfastctl.connect import cluster, moving, ssh
@@ -106,6 +106,7 @@ def _refuse() -> None:
         *(last_stand.refusals(cluster(), _snapshot(machines)) if whole else []),
         *occupied.refusals(cluster(), sets, machines),
         *refusals(cluster(), sets, machines, topics, moving(), SECURING in os.environ),
+        *(racks.refusals(cluster(), machines, topics) if whole else []),
         *metadata_version.refusals(cluster(), sets, machines, _features(sets, machines)),
         *identity.refusals(machines),
     ]

@@ -20,6 +20,7 @@ from standfastctl.cluster.plan import (
     metadata_version,
     occupied,
     producers,
+    racks,
     upgrade,
 )
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
@@ -110,6 +111,7 @@ def plan(
         *last_stand.refusals(cluster, seen),
         *occupied.refusals(cluster, sets, every.machines),
         *refusals(cluster, sets, seen.machines, topics),
+        *racks.refusals(cluster, seen.machines, topics),
         *metadata_version.refusals(cluster, sets, seen.machines, seen.registry.features),
     ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
     rolled = steps(cluster, sets, seen)
