@@ -138,7 +138,7 @@ test-long-report: .venv/.whole ## which of those passed on this commit, in each 
 	@report() { $(LONG) -qq --long-report "$$@" || missing=1; }; missing=0; \
 	  report $(LONG_UNIT); report $(LONG_SERVERS); \
 	  $(call report_lab,inventory/lab.yml,four five voters); \
-	  $(call report_lab,inventory/lab-kraft.yml,kraft-full kraft-four); \
+	  $(call report_lab,inventory/lab-kraft.yml,kraft-full kraft-four kraft-five); \
 	  exit $$missing
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?

@@ -1,7 +1,7 @@
 """Five brokers, three copies of each record, five voters: the power of any two machines is cut.
 
 On a lab of its own: `make five`. The tests go on from each other, in the order of this file, under
-one load.
+one load. lab-kraft-five.yml is the same on KRaft.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from tests.lab.test_status import until
 
 BROKERS = 5
 PAIRS = list(combinations(range(BROKERS), 2))
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.drill
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +33,7 @@ def ground(
 ) -> Iterator[Ground]:
     """As the others', and the cluster is asked how it is while two machines are dead."""
     if len(cluster.hosts) != BROKERS:
-        pytest.skip("needs INVENTORY=inventory/lab-five.yml")
+        pytest.skip("needs INVENTORY=inventory/lab-five.yml, or lab-kraft-five.yml")
 
     def asked(entry: Entry) -> None:
         said(entry)
