@@ -17,6 +17,7 @@ import yaml
 
 from standfast.servers import reassignments
 from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
@@ -137,3 +138,40 @@ def test_a_spare_broker_stands_in_for_one_that_is_off(cluster, lab, tmp_path):
         no_limit_is_left(cluster)
         nothing_is_lost(it)
     assert set(held_after("remove", NEW, "--clean")) == {1, 2, 3}
+
+
+def test_the_lowest_broker_id_joins_a_rack_dies_and_is_removed(cluster, three, lab, tmp_path):
+    def run(path, *words):
+        done = fab(path, *words)
+        assert done.code == 0, done.text
+
+    tree, four = yaml.safe_load(cluster.path.read_text()), tmp_path / "four.yml"
+    tree["hosts"][NEW]["broker_id"] = 0
+    for host, rack in zip(tree["hosts"].values(), "abcc", strict=True):
+        host["rack"] = rack
+    four.write_text(yaml.safe_dump(tree, sort_keys=False))
+    with Stream(load(three), tmp_path, name="lowest", rate=RATE) as stream:
+        it = Ground(load(three), lab, stream, tmp_path / "faults.jsonl", print)
+        stream.start()
+        stream.flows()
+        if cluster.metadata == "zookeeper":
+            assert "roll the racks first" in fab(four, "add", NEW).text
+            del tree["hosts"][NEW]
+            (racks := tmp_path / "racks.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
+            run(racks, "deploy", "--yes")
+            run(racks, "roll")
+        run(four, "deploy", "--yes")
+        assert f"standfastctl add {NEW}," in fab(four, "verify").text
+        run(four, "add", NEW)
+        assert "standfastctl add" not in fab(four, "verify").text
+        trades = {frozenset(of) for (name, _), of in replicas(cluster).items() if name == "trades"}
+        assert trades == {frozenset({1, 2, 3}), frozenset({1, 2, 0})}
+        it.kill(NEW)
+        stream.flows()
+        run(four, "remove", NEW)
+        for words in (["deploy", "--yes"], ["roll"], ["refill"], ["verify"]):
+            run(three, *words)
+        no_limit_is_left(it.cluster)
+        nothing_is_lost(it)
+    it.boot([NEW])
+    run(four, "remove", NEW, "--clean")
