@@ -20,7 +20,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.drills.deploys import Deployed, deploy
 from standfastctl.drills.hosts import unit
-from standfastctl.drills.wait import LONG
+from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab import network
 from standfastctl.lab.machine import Lab
 from tests.lab import limits
@@ -226,6 +226,11 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
     assert again.code == 0, again.last_words
     assert links(cluster) == was
     assert not connect.run(cluster, victim, "find /etc/standfast -name '.new'").strip()
+    if (voter := "kafka-controller.service") in before[victim]:
+        # It writes even when idle, so the full disk may end it. Only systemd's restarts count up.
+        wait_until(lambda: unit(cluster, victim, voter).state == "active", LONG, "the controller")
+        if (now := unit(cluster, victim, voter)).restarts > before[victim][voter].restarts:
+            before[victim][voter] = now
     after = processes(cluster)
     assert after[victim].pop(probe).state == "active"
     before[victim].pop(probe)
