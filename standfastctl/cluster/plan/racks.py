@@ -21,12 +21,13 @@ def refusals(cluster: Cluster, seen: Mapping[str, MachineSeen], topics: Topics) 
     with the inventory's rack. The others keep theirs until the roll.
     """
     hosts = cluster.there(cluster.hosts)
-    joins = {host.broker_id for host in hosts.values()} - deployed(seen).broker_ids
-    grows = joins or any(change["kind"] in ("create", "partitions") for change in topics)
     wanted = any(host.rack for host in hosts.values())
     running = {n: in_use.files(seen[n], "kafka").get(SERVER) for n in hosts if n in seen}
     stale = tuple(n for n, text in running.items() if text and (RACK in properties(text)) != wanted)
-    if cluster.metadata != "zookeeper" or not grows or len(stale) in (0, len(hosts)):
+    if cluster.metadata != "zookeeper" or len(stale) in (0, len(hosts)):
+        return []
+    joins = {host.broker_id for host in hosts.values()} - deployed(seen).broker_ids
+    if not (joins or any(change["kind"] in ("create", "partitions") for change in topics)):
         return []
     old, new = ("none", "set") if wanted else ("set", "none")
     why = "Kafka creates no partition while only some brokers have a rack"
