@@ -135,6 +135,9 @@ def run(words: str = "", as_json: bool = False) -> int:
     if cause := shut_out(cluster, collected.results):
         print(f"standfast: verify: {cause}", file=sys.stderr)
     wrong = collected.broken or any(r.outcome == FAILED for r in collected.results)
+    if wrong and cluster.without:  # as a variable, it also suits commands without that option
+        same = f"{connect.WITHOUT}={','.join(sorted(cluster.without))}"
+        print(f"standfast: put {same} before any standfastctl command above", file=sys.stderr)
     return 1 if wrong else 0
 
 

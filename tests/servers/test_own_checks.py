@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -115,6 +116,15 @@ def test_a_failure_has_the_assertions_own_words(made: Verify, tmp_path: Path) ->
     assert "gone" in lines["c"][2]
     assert lines["d"][2] == "  found     'Host' object has no attribute 'fiel'"
     assert {outcome for outcome, _ in results.values()} == {"failed"}
+
+
+@pytest.mark.parametrize(("away", "code"), [("kafka3", 1), ("kafka3", 0), ("", 1)])
+def test_a_failure_says_which_machines_its_hints_must_leave_out(made, away, code):
+    cluster = replace(verify.connect.cluster(), without=frozenset(away.split()))
+    with acting_on(cluster):
+        ended, _, complaint = made(f"def test_a():\n    assert not {code}\n")
+    assert ended == code
+    assert (f"put WITHOUT={away} before" in complaint) == bool(away and code)
 
 
 def test_what_is_skipped_has_not_passed(made: Verify) -> None:
