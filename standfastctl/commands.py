@@ -455,6 +455,7 @@ def remove(
     dry: bool = False,
     rate: str = "32MB",
     yes: bool = False,
+    without: str = "",
 ) -> int:
     """Move a broker's replicas to the others, then stop it.
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 
 from standfast.kraft.controllers import Controllers
 from standfastctl import connect, resume, tasks
@@ -39,12 +40,13 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     cluster, console = connect.begin("removal from"), tasks.console()
     ensemble.chosen(cluster, "remove", host, cluster.hosts)
     leaving = cluster.hosts[host]
+    cluster = replace(cluster, without=cluster.without - {host})  # it must be seen to be gone
     if leaving.voter_id:
         connect.die(
             f"remove: refused: {host} has a vote, and a voter's host cannot be removed "
             f"(docs/machines.md)\nnext: {modes.advice(cluster, 'move-voter')}"
         )
-    plan = planner(drain, (at for at in cluster.hosts.values() if at != leaving))
+    plan = planner(drain, (at for at in cluster.there(cluster.hosts).values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
     with ending("remove", resume.command()):
         _refuse_a_voter(cluster, leaving)
@@ -58,19 +60,17 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
         question = f"Drain {host}, stop it{' and delete what is on it' if clean else ''}?"
         if not tasks.may(cluster, yes, "remove", question):
             return 1
-        with Lock(cluster, cluster.nodes, "a removal") as lock:
+        with Lock(cluster, cluster.present, "a removal") as lock:
             movement.run(lock)
             lock.keep()
             _refuse_a_voter(cluster, leaving)  # the question and the drain may have taken hours
             _stop(movement, host, clean)
             _unregister(cluster, leaving)
-    again = "standfastctl deploy, and standfastctl roll"
+    away = resume.flags({"without": ",".join(sorted(cluster.without)) or False})
+    again = f"standfastctl deploy{away}, then standfastctl roll{away}"
     if any(sink.on_each_host for sink in cluster.sinks.values()):
         console.print(f"{host}: what its SQLite sinks hold stays in {STATE}")
-        again = (
-            "standfastctl deploy, standfastctl roll, and standfastctl refill: "
-            "it brings the others what those sinks hold"
-        )
+        again += f", then standfastctl refill{away}: it brings the others what those sinks hold"
     console.print(f"next: take hosts.{host} out of {os.path.relpath(cluster.path)}; {again}")
     return 0
 

@@ -10,6 +10,7 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.reassignment.guards import unaware
+from standfastctl.cluster.reassignment.spread import Copies
 from standfastctl.queries import ask
 from standfastctl.tasks.reassignment import add, guardians, remove
 from standfastctl.tasks.reassignment.movement import Movement
@@ -63,6 +64,21 @@ def removed(host="kafka4", clean=True):
 def test_a_host_is_drained_then_stopped_and_wiped_only_if_asked(world, clean):
     assert removed(clean=clean)
     assert world.did == ["move", "stop", *(["wipe"] if clean else [])]
+
+
+@pytest.mark.parametrize("away", [{"kafka5"}, {"kafka4", "kafka5"}])
+def test_another_dead_broker_gets_no_replica_and_stays_in_the_hint(
+    world, monkeypatch, capsys, away
+):
+    four, moves = connect.begin(""), []
+    fifth = replace(four.hosts["kafka4"], name="kafka5", broker_id=5)
+    five = replace(four, hosts=four.hosts | {"kafka5": fifth}, without=frozenset(away))
+    monkeypatch.setattr(connect, "begin", lambda _: five)
+    trades = [Copies("trades", 0, (3, 4, 5))]
+    monkeypatch.setattr(Movement, "run", lambda it, _: moves.extend(it.plan(trades)))
+    assert removed(clean=False)
+    assert [sorted(move.to) for move in moves] == [[1, 2, 3]]
+    assert "deploy --without=kafka5," in " ".join(capsys.readouterr().out.split())
 
 
 def test_the_ensemble_says_who_votes(world, capsys):

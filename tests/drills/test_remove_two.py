@@ -1,0 +1,61 @@
+"""Two of five brokers die for good, and are removed under load during the last stand."""
+
+import pytest
+import yaml
+
+from standfastctl.cluster.inventory.load import load
+from standfastctl.drills.fab import fab
+from standfastctl.drills.ground import Ground
+from standfastctl.drills.stream import Stream
+from tests.drills.conftest import anew, nothing_is_lost
+from tests.drills.test_reassign import no_limit_is_left, replicas
+from tests.drills.test_roll import went_well
+from tests.lab.test_status import until
+
+pytestmark = pytest.mark.drill
+DEAD = ("kafka4", "kafka5")
+
+
+@pytest.fixture
+def inventory(cluster, tmp_path):
+    """The lab, deployed with no vote on the last two hosts. Afterwards the hosts are bare."""
+    if "kafka5" not in cluster.hosts:
+        pytest.skip("needs INVENTORY=inventory/lab-five.yml, or lab-kraft-five.yml")
+    tree, path = yaml.safe_load(cluster.path.read_text()), tmp_path / "five.yml"
+    for name in DEAD:
+        tree["hosts"][name] = {key: tree["hosts"][name][key] for key in ("address", "broker_id")}
+    path.write_text(yaml.safe_dump(tree, sort_keys=False))
+    anew(cluster, path)
+    try:
+        went_well(fab(path, "deploy", "--yes"))
+        yield path
+    finally:
+        anew(cluster, cluster.path)
+
+
+def forget(inventory, host):
+    tree = yaml.safe_load(inventory.read_text())
+    del tree["hosts"][host]
+    inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
+
+
+def test_two_dead_brokers_are_removed(inventory, lab, tmp_path):
+    five = load(inventory)
+    with Stream(five, tmp_path, name="two", rate=100) as stream:
+        ground = Ground(five, lab, stream, tmp_path / "faults.jsonl", print)
+        stream.start()
+        stream.flows()
+        ground.kill(*DEAD)
+        until(five, "last stand")
+        stream.flows()
+        for host, options in (("kafka4", ["--without=kafka5"]), ("kafka5", [])):
+            went_well(fab(inventory, "remove", host, *options))
+            assert {frozenset(of) for of in replicas(five).values()} == {frozenset({1, 2, 3})}
+            forget(inventory, host)
+            for words in (["deploy", "--yes"], ["roll"], ["refill"]):
+                went_well(fab(inventory, *words, *options))
+        went_well(fab(inventory, "verify"))
+        stream.cluster = load(inventory)
+        until(stream.cluster, "full")
+        no_limit_is_left(stream.cluster)
+        nothing_is_lost(ground)
