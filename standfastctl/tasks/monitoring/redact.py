@@ -24,11 +24,13 @@ SHAPES = re.compile(
             rf"(--{NAMED} |\bBearer |\bAuthorization: \w+ )[^\s\"]+",
             # A script's arguments, as its unit has them.
             r"(\nExecStart=(?!\S+ \\\n|/opt/standfast/(?!bin/(?:python3|java) ))\S+ ).+",
-            r"(://)[^\s/:@]+:[^\s/]+(?=@)",
+            r"(://)[^\s/:@]+(?::[^\s/]+)?(?=@)",
         )
     ),
     re.I,
 )
+# A webhook's key is in its path or query, and Debian 12's Alertmanager logs the URL when it fails.
+URL = re.compile(r'(\bhttps?://[^\s/?"]+[/?])[^\s"\\]+', re.I)
 COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the inventory
 
 
@@ -58,11 +60,13 @@ def of_alert(alert: Alert) -> set[str]:
 
 
 def redacted(text: str, secrets: Iterable[str]) -> str:
-    """Remove the secrets, also JSON-escaped or URL-encoded, and whatever matches SHAPES."""
+    """Remove the secrets, also JSON-escaped or URL-encoded, and whatever matches SHAPES or URL."""
     forms = {form for s in secrets for form in (s, json.dumps(s)[1:-1], quote(s, safe=""))}
     for form in sorted(forms, key=len, reverse=True):
         text = text.replace(form, GONE)
-    return SHAPES.sub(lambda found: found[found.lastindex or 0] + GONE, text)
+    for shape in (SHAPES, URL):
+        text = shape.sub(lambda found: found[found.lastindex or 0] + GONE, text)
+    return text
 
 
 def in_tree(tree: Any, secrets: Iterable[str]) -> Any:

@@ -36,6 +36,15 @@ def test_what_looks_like_a_secret_goes(line: str) -> None:
     assert left.startswith("before\n") and left.endswith("\nafter")
 
 
+@pytest.mark.parametrize("login", ["", "PLANTED@", "ops:PLANTED@"])
+@pytest.mark.parametrize("rest", ["/hooks/PLANTED/x", "?k=PLANTED", "/a@b?sig=PLANTED&v=1"])
+def test_a_webhook_that_the_inventory_does_not_name_keeps_only_its_host(login, rest):
+    line = rf'err="Post \"https://{login}pager.example:8443{rest}\": connection refused"'
+    left = redact.redacted(line, ())
+    assert "PLANTED" not in left
+    assert "pager.example:8443" in left and left.endswith(r'\": connection refused"')
+
+
 def test_the_inventorys_secrets_go_however_they_are_written(tmp_path: Path) -> None:
     (tmp_path / "secret").write_text('PLANTED"1\n')
     more = """
