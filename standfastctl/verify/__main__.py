@@ -137,7 +137,7 @@ def run(words: str = "", as_json: bool = False) -> int:
     wrong = collected.broken or any(r.outcome == FAILED for r in collected.results)
     if wrong and cluster.without:  # as a variable, it also suits commands without that option
         same = f"{connect.WITHOUT}={','.join(sorted(cluster.without))}"
-        print(f"standfast: put {same} before any standfastctl command above", file=sys.stderr)
+        print(f"standfast: put {same} before any command suggested above", file=sys.stderr)
     return 1 if wrong else 0
 
 
