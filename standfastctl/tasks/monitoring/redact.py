@@ -24,13 +24,13 @@ SHAPES = re.compile(
             rf"(--{NAMED} |\bBearer |\bAuthorization: \w+ )[^\s\"]+",
             # A script's arguments, as its unit has them.
             r"(\nExecStart=(?!\S+ \\\n|/opt/standfast/(?!bin/(?:python3|java) ))\S+ ).+",
-            r"(://)[^\s/:@]+(?::[^\s/]+)?(?=@)",
+            r"(://)(?:[^\s/:@]+:[^\s/]+|[^\s/:@?]+)(?=@)",
         )
     ),
     re.I,
 )
 # A webhook's key is in its path or query, and Debian 12's Alertmanager logs the URL when it fails.
-URL = re.compile(r'(\bhttps?://[^\s/?"]+[/?])[^\s"\\]+', re.I)
+URL = re.compile(r'(\bhttps?://[^\s/?&"]+[/?&])[^\s"\\]+', re.I)
 COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the inventory
 
 
