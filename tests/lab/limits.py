@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import re
+import struct
 import subprocess
 import time
 from collections.abc import Iterator
@@ -17,8 +19,8 @@ from tests.lab.conftest import everywhere
 # also see that no process is restarted.
 NO_CHANGE = {"commands": 6, "files": 0, "KB sent": 60}
 ONE_CHANGE = {"commands": 7, "files": 1, "KB sent": 180}
-# The CPU of a server's main thread until it serves: with its class-data archive, against without.
-START = 0.9
+# The part of its classes that a server takes from its class-data archive, at least.
+SHARED = 0.6
 
 
 @contextmanager
@@ -47,22 +49,27 @@ def within(cluster: Cluster, limits: dict[str, int]) -> Iterator[None]:
     assert all(found[what] <= most for what, most in limits.items()), f"{found}, not {limits}"
 
 
+def shared_classes(cluster: Cluster, host: str, server: str) -> float:
+    """The part of a server's classes that came from a class-data archive, by Java's counters."""
+    data = base64.b64decode(connect.run(cluster, host, sh(
+        f"pid=$(systemctl show --value -p MainPID {server})",
+        "base64 /proc/$pid/root/tmp/hsperfdata_*/$pid",
+    )))  # fmt: skip
+
+    def counter(name: str) -> int:
+        """A value follows its name at the next multiple of 8. The hosts have no `jstat`."""
+        end = data.index(name.encode() + b"\0") + len(name) + 1
+        return struct.unpack_from("q", data, end + -end % 8)[0]
+
+    shared = counter("java.cls.sharedLoadedClasses")
+    return shared / (shared + counter("java.cls.loadedClasses"))
+
+
 @contextmanager
 def starts_cheaper(cluster: Cluster, host: str, server: str) -> Iterator[None]:
     """A server that starts again in the block uses the class-data archive that it has by now."""
-
-    def look() -> tuple[bool, bool, int]:
-        """Whether there is an archive, whether it is in use, and the main thread's CPU in ticks."""
-        there, used, ticks = connect.run(cluster, host, sh(
-            f"cd /proc/$(systemctl show --value -p MainPID {server})",
-            f"ls /var/lib/{server} | grep -c classes.jsa; grep -c {server}/classes.jsa maps;"
-            """ cat task/*/stat | awk '$2 == "(java)" {sum += $14 + $15} END {print sum}'""",
-        )).split()  # fmt: skip
-        return there != "0", used != "0", int(ticks)
-
-    there, used, before = look()
+    there = "classes.jsa" in connect.run(cluster, host, f"ls /var/lib/{server}").split()
     yield
-    _, uses, after = look()
-    print(f"counted: {server}'s start takes {after / before:.2f} of the one before")
-    assert uses or not there, "Java does not take the archive"
-    assert used or not uses or after <= START * before
+    shared = shared_classes(cluster, host, server)
+    print(f"counted: {shared:.0%} of {server}'s classes are from an archive")
+    assert shared >= SHARED or not there, "Java does not take the archive, or it lacks classes"
