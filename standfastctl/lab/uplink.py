@@ -73,7 +73,8 @@ def build(plan: Plan) -> None:
             raise LabError(
                 f"lab {plan.name}",
                 f"{outside} is in use on {taken.split()[1]}: another lab has the network "
-                f"{plan.network}; give this one other addresses",
+                f"{plan.network}; remove that lab with `standfastctl demo --down` and its "
+                "--inventory, or give this one other addresses",
             )
         add = f"ip link add {uplink} type veth peer name uplink netns {lab}"
         run(*add.split(), place=lab)

@@ -317,7 +317,7 @@ def test_a_second_lab_on_the_same_addresses_is_refused(lab: Lab, tmp_path: Path)
     path = tmp_path / "lab.yml"
     path.write_text(INVENTORY.format(name="labcheckb", folder=tmp_path / "build"))
     second = Lab.load(path)
-    with pytest.raises(LabError, match=r"another lab has the network 198\.18\.77\.0/24"):
+    with pytest.raises(LabError, match=r"another lab has the network 198\.18\.77\.0/24.*--down"):
         second.up()
     second.down()
     assert traces("labcheckb") == []
