@@ -19,7 +19,8 @@ from tests.lab.conftest import everywhere
 # also see that no process is restarted.
 NO_CHANGE = {"commands": 6, "files": 0, "KB sent": 60}
 ONE_CHANGE = {"commands": 7, "files": 1, "KB sent": 180}
-# The part of its classes that a server takes from its class-data archive, at least.
+# The part of its classes that a server takes from its class-data archive, at least. On the lab it
+# is 0.86 to 0.98 with an archive, and 0 without.
 SHARED = 0.6
 
 
