@@ -24,7 +24,9 @@ SHAPES = re.compile(
             rf"(--{NAMED} |\bBearer |\bAuthorization: \w+ )[^\s\"]+",
             # A script's arguments, as its unit has them.
             r"(\nExecStart=(?!\S+ \\\n|/opt/standfast/(?!bin/(?:python3|java) ))\S+ ).+",
-            r"(://)(?:[^\s/:@]+:[^\s/]+|[^\s/:@?]+)(?=@)",
+            # A ? before an @ is in a password or begins a query, so both sides go.
+            r'(://)[^\s/?]*\?[^\s/]*@[^\s"\\]*',
+            r"(://)(?:[^\s/:@]+:[^\s/]+|[^\s/:@]+)(?=@)",
         )
     ),
     re.I,

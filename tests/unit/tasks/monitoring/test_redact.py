@@ -27,6 +27,8 @@ from tests.unit.inventory_base import PLAIN, loaded
         "Authorization: Bearer PLANTED",
         "postgresql://user:PLANTED@db/x",
         "https://pager.example?k=a@PLANTED",
+        "https://pager.example:8443?k=a@PLANTED",
+        "https://ops:PLANTED?x@pager.example?k=a@PLANTED",
         "https://pager.example:8443?to=ops@example.com&k=PLANTED",
         "-----BEGIN EC PRIVATE KEY-----\n12:00 host: PLANTED\n-----END EC PRIVATE KEY-----",
         "-----BEGIN PRIVATE KEY----- PLANTED, cut short",
