@@ -301,7 +301,8 @@ def _too_much(drill: Drill) -> None:
 
 def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     cluster, it = drill.cluster, drill.it
-    for name, brokers in {"one": [3], "two": [1, 3], "other": [2, 3]}.items():
+    # `held` stays lowered until kafka2 is back. kafka3 can catch up between a guardian's looks.
+    for name, brokers in {"one": [3], "two": [1, 3], "other": [2, 3], "held": [1, 2]}.items():
         drill.undo.enter_context(topic(cluster, f"alarms-{name}", brokers))
     drill.undo.callback(it.boot, cluster.hosts)
     causes = ("away-kafka3", "partitions-offline", "under-min-isr")
