@@ -93,6 +93,8 @@ def test_the_ensemble_gets_the_voters_of_the_inventory(
     figure(f"voters: {name}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
     voting(path)
     assert "nothing to move" in fab(path, "move-voter").text
+    verified = fab(path, "verify")
+    assert verified.code == 0, verified.text
 
 
 def test_who_votes_no_more_has_nothing_to_vote_with(stream: Stream, cluster: Cluster) -> None:

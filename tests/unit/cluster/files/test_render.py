@@ -207,6 +207,7 @@ def test_a_server_and_its_class_data_archive_are_of_one_java_line(
     assert all(word in make for word in (jars, *same))
     assert make.count(f'"{jars}"') == make.count(jars), "a shell would make a jar the main class"
     assert f"restart --no-block {server}-classes" in start, "one may be made of other jars still"
+    assert f"/staged/probe.toml {server} " in make, "the live file lacks a voter that has just come"
 
 
 @pytest.mark.parametrize("service", ["kafka", "zookeeper"])
