@@ -210,12 +210,12 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
     assert done.code == 1, done.text
     assert_one_message(done, victim, "No space left on device")
     assert of(links(cluster), "current") == of(was, "current")
-    # A folder half there, a link that was not moved.
+    # A folder half there, a link that was not moved. Not the probe's: the *-classes units read it.
     connect.run(
         cluster,
         victim,
         "sh -c 'mkdir -p /etc/standfast/.new/junk && "
-        "rm /etc/standfast/probe/staged && mkdir -p /opt/standfast/host/0123.new/libs'",
+        "rm /etc/standfast/alert/staged && mkdir -p /opt/standfast/host/0123.new/libs'",
     )
     probe = "standfast-probe.service"
     connect.run(cluster, victim, f"systemctl stop {probe}")
