@@ -773,3 +773,21 @@ def rescue(_: Context, elect: str = "", gone: str = "", yes: bool = False) -> in
     from standfastctl.tasks.recovery import rescue
 
     return rescue.main(elect, gone, yes)
+
+
+@command(
+    Group.RECOVERY,
+    {
+        "send": "send them again: all acknowledged ones, or all of --send=trades/3,trades/5",
+        "dismiss": "accept the loss, and end the alarms; kept records stay for 7 days",
+    },
+    {0: "no acknowledged record is known to be missing", 1: "some are, or a machine was not asked"},
+)
+def salvage(_: Context, send: str = "", dismiss: bool = False, yes: bool = False) -> int:
+    """Recover records that a broker kept because its leader lacked them.
+
+    Without `--send` or `--dismiss` it only shows what the log lacks.
+    """
+    from standfastctl.tasks.recovery import salvage
+
+    return salvage.main(send, dismiss, yes)

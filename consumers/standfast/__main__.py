@@ -38,6 +38,7 @@ SUBCOMMANDS = {
     "ensemble": "standfast.ensemble.command",
     "format": "standfast.on_disk.format",
     "copies": "standfast.on_disk.copies",
+    "salvage": "standfast.salvage.command",
     "seed": "standfast.on_disk.seed",
     "ask": "standfast.servers.ask",
     "topics": "standfast.topics.command",
@@ -65,6 +66,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
   gate        keep a server from starting on a damaged copy
   format      format the disk of a KRaft broker or controller, once
   copies      print how far this broker's copies of partitions go
+  salvage     send records again that this host's broker had to discard
   seed        read a broker's copy of KRaft's metadata, or give a controller a snapshot
   ask         print what the cluster's brokers and voters say, as JSON
   ensemble    narrow the quorum to the voters that are left, and end that

@@ -74,6 +74,18 @@ def sync_folder(folder: Path) -> None:
         os.close(handle)
 
 
+def sync_file_system(folder: Path) -> None:
+    """Flush the whole file system that holds a folder. Raises OSError."""
+    import ctypes
+
+    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(handle) != 0:
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(folder))
+    finally:
+        os.close(handle)
+
+
 # --- TOML ---
 
 

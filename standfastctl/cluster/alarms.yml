@@ -31,10 +31,30 @@ gate-kafka:
   by: gate
   do: "[start the other brokers first](operations.md#start-gate)"
 mended-kafka:
-  means: a broker found damaged replicas at its start, moved them aside, and is fetching them again
+  means: a broker found damaged replicas or [an older disk](older-disks.md) at its start, and is fetching what it lacks
   after: the start
   by: gate
   do: check the host's disk; see [what was moved aside](operations.md#start-gate)
+older-disk:
+  means: a running server's disk and the quorum are of different times, as after a snapshot; the server was killed, so that its start gate repairs that
+  after: 5 s
+  by: probe
+  do: it restarts by itself; run `standfastctl status`, and see [older disks](older-disks.md)
+salvage:
+  means: a leader lacks acknowledged records, which a starting broker has kept instead of discarding them
+  after: the start
+  by: gate, then probe
+  do: "`standfastctl salvage` lists them, and [sends them again](older-disks.md#salvage)"
+truncated:
+  means: a running broker discarded committed records, because its leader lacks them
+  after: 5 s
+  by: probe
+  do: "[`standfastctl salvage`](older-disks.md#salvage) shows what is left of them; then run `standfastctl audit`"
+rollback:
+  means: the quorum has gone back in time, because most voters came back with older disks
+  after: 5 s
+  by: probe
+  do: "[put the newer disks back, or accept the loss](older-disks.md#most-disks-are-older)"
 gate-zookeeper:
   only: zookeeper
   means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter

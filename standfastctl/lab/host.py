@@ -8,7 +8,8 @@ import fcntl
 import os
 import signal
 import subprocess
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from standfastctl.lab import packages, ssh
@@ -17,6 +18,7 @@ from standfastctl.lab.shell import LabError, run, wait_until
 
 FS_IOC_SHUTDOWN = 0x8004587D
 WITHOUT_FLUSHING = 2
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 # Seconds that the kernel may take to tear down a killed host: a busy machine was seen to write back
 # the disk's dirty pages for 80.
 GONE = 240.0
@@ -194,16 +196,33 @@ def last_words(plan: Plan, host: str) -> str:
 
 def cut_disk(plan: Plan, host: str) -> None:
     """Make the disk stop dead: what was not flushed to it by now is lost, as in a power cut."""
+    with _mounted_disk(plan, host, "its power cannot be cut") as fd:
+        fcntl.ioctl(fd, FS_IOC_SHUTDOWN, WITHOUT_FLUSHING.to_bytes(4, "little"))
+
+
+@contextmanager
+def still_disk(plan: Plan, host: str) -> Iterator[None]:
+    """Flush a running host's disk, and hold every write to it, as for a snapshot of a VM."""
+    with _mounted_disk(plan, host, "its disk cannot be frozen") as fd:
+        fcntl.ioctl(fd, FIFREEZE, 0)
+        try:
+            yield
+        finally:
+            fcntl.ioctl(fd, FITHAW, 0)
+
+
+@contextmanager
+def _mounted_disk(plan: Plan, host: str, otherwise: str) -> Iterator[int]:
     for pid in processes(group(plan, host)):
         disk = Path(f"/proc/{pid}/root{plan.state}/{host}/disk")
         if (disk / "upper").is_dir():
             fd = os.open(disk, os.O_RDONLY | os.O_DIRECTORY)
             try:
-                fcntl.ioctl(fd, FS_IOC_SHUTDOWN, WITHOUT_FLUSHING.to_bytes(4, "little"))
+                yield fd
             finally:
                 os.close(fd)
             return
-    raise LabError(host, "its power cannot be cut: it is not running")
+    raise LabError(host, f"{otherwise}: it is not running")
 
 
 def end(plan: Plan, host: str) -> None:

@@ -37,6 +37,12 @@ CONTROLLER = Path("/var/lib/kafka-controller")
 CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this
 MEMBERSHIP = SETS / "membership.json"
 ALERTS = Path("/var/lib/standfast/alert/state.json")
+OLDER = "/var/lib/kafka/data/standfast-older"
+LOSSES = (
+    "/var/lib/kafka/salvage/*/alarm",
+    "/var/lib/kafka/truncations.log",
+    "/var/lib/standfast/rollback",
+)
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
 RULES = "nft -st list table inet standfast"  # -st: without counters and refused addresses
 LATEST = 40  # entries of the journal
@@ -291,6 +297,15 @@ def alarms() -> list[dict[str, Any]]:
     return found
 
 
+def losses() -> list[str]:
+    """The first line of each finding of lost records. Raises OSError."""
+    found = []
+    for path in sorted(path for of in LOSSES for path in Path("/").glob(of[1:])):
+        with contextlib.suppress(FileNotFoundError), path.open(errors="replace") as file:
+            found.append(file.readline(1000).strip())
+    return [line for line in found if line]
+
+
 def identities() -> dict[str, dict[str, str]]:
     """The certificates in each identity's files; never a key."""
     found: dict[str, dict[str, str]] = {}
@@ -391,6 +406,8 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "last_stand": record(LAST_STAND),
         "ensemble": record(ENSEMBLE),
         "alarms": alarms(),
+        "losses": losses(),
+        "older": text(OLDER),
         "identities": identities(),
         "membership": text(MEMBERSHIP),
         "firewall": firewall(asked["firewall"]) if asked.get("firewall") else None,

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 HOMES = {"zookeeper": layout.ZOOKEEPER, "kafka-controller": layout.CONTROLLER}
 RECORD = "record.json"
+FORKED = "forked"  # in a voter's home: the quorum has lost records that this voter may hold
 ANSWER = 2.0  # seconds for a voter's answer
 
 
@@ -146,6 +147,11 @@ def serving(others: Sequence[str], timeout: float) -> dict[str, frozenset[int]]:
     """
     found = questions.each(questions.zookeeper_members, {at: at for at in others}, timeout)
     return {at: of for at, of in found.items() if of}
+
+
+def is_narrowed() -> bool:
+    """Whether this machine takes part in a last stand without a full quorum."""
+    return (Places().narrowed / RECORD).exists()
 
 
 def leave_out(places: Places) -> None:

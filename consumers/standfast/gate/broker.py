@@ -12,10 +12,13 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING
 
-from standfast.gate import held, kraft_disk, whose
+from standfast import textfile
+from standfast.ensemble import ensemble
+from standfast.gate import discards, held, kraft_disk, older, whose
 from standfast.gate.decide import Others, Step, step
 from standfast.on_disk import small_files
 from standfast.on_disk.copies import Data, Fault
+from standfast.on_disk.segments import Damaged
 from standfast.quorum import connect
 from standfast.quorum.interface import Quorum, Seen, Unknown
 from standfast.servers import questions, registered
@@ -40,18 +43,29 @@ def run(args: argparse.Namespace) -> int:
     metadata, voters = connect.voters(args)
     quorum = connect.connect(metadata, voters)
     refusal = (kraft_disk if metadata == "kraft" else whose).refusal  # by the broker's own mode
-    data, faults = Data(args.data), dict[str, Fault]()
+    faults, rolled_back = dict[str, Fault](), False
 
     def ask() -> Seen:
         return quorum.partitions(args.flush)
 
+    address = os.environ.get(ADDRESS, "")
+    if address and not any(older.is_local(address) for _ in turns(args.deadline, EVERY)):
+        why = f"this machine does not have the address {address.rpartition(':')[0]}"
+        then = "check its network; if it is a clone of another host: standfastctl replace"
+        held.tell(
+            args.data.parent, "gate-kafka", f"broker {args.broker_id} must not start: {why}; {then}"
+        )
+        return 1
     try:
         seen = _asked(ask, time.monotonic() + args.deadline)
         if isinstance(seen, str):
             unknown = f"{quorum.title} does not say which copies are in sync ({seen})"
             say(f"gate: {unknown}: no start yet", 4)
             return 1
+        older.adopt_clone(args.data, args.broker_id, seen)
         if not (why := refusal(args.data, args.broker_id, seen)):
+            rolled_back = older.check(args.data, args.broker_id, seen)
+            data = Data(args.data)
             faults = _faults(data, args.broker_id, seen, everything)
             # The deadline begins here: reading the data may have taken long.
             why = _cleared(quorum, args.broker_id, args.deadline, ask, seen, faults)
@@ -59,9 +73,13 @@ def run(args: argparse.Namespace) -> int:
             disk = kraft_disk if seen.controlled else whose  # by the quorum that rules
             disk.prepare(args.data, args.broker_id, ask, faults.keys(), quorum.copy())
         why = why or _mended(data, args, faults.values())
-        address = "" if why else os.environ.get(ADDRESS, "")
-        if address and (done := quorum.make_room(args.broker_id, address, not faults)):
-            say(f"gate: {done}")
+        why = why or _salvaged(data, args, ask, rolled_back)
+        if not why:
+            older.restamp(quorum, args.data, args.broker_id)
+            # Kafka's recovery keeps what a killed process wrote, without flushing it.
+            textfile.sync_file_system(args.data)
+            if address and (done := quorum.make_room(args.broker_id, address, not faults)):
+                say(f"gate: {done}")
     except Unknown as error:
         say(f"gate: {quorum.title} stopped answering ({error}): the next start tries again", 4)
         return 1
@@ -200,6 +218,32 @@ def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> 
     if done:
         alarm("mended-kafka", f"broker {args.broker_id} had damaged copies: {_some(done)}")
     return _some(errors)
+
+
+def _salvaged(
+    data: Data, args: argparse.Namespace, ask: Callable[[], Seen], rolled_back: bool
+) -> str:
+    """Keep what the leaders lack. Returns "", or why the broker may not start.
+
+    A quorum that was `rolled_back` would let this broker lead in an epoch that its log has passed,
+    or follow before its records are kept. So it waits for the others to lead.
+    """
+    waits = rolled_back and not ensemble.is_narrowed()
+    for _ in turns(args.deadline if waits else min(args.deadline, discards.ANSWER), EVERY):
+        seen = ask()
+        try:
+            found = discards.find(data, args.broker_id, seen, rolled_back)
+        except Damaged as damage:
+            return f"an older segment is damaged ({damage}); next: touch {args.whole}"
+        if not (found.unasked if waits else found.declined):
+            break
+    if waits and found.unasked and not _answering(seen.brokers):
+        return (
+            "the quorum has gone back in time, and this disk has not; start the other brokers. If "
+            "all are held so: stop the voters, move their data away, standfastctl restore none"
+        )
+    discards.keep(data, args.broker_id, seen, found)
+    return ""
 
 
 # --- what is said ---

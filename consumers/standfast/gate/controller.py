@@ -11,7 +11,7 @@ import re
 import time
 from typing import TYPE_CHECKING
 
-from standfast.ensemble.ensemble import Places
+from standfast.ensemble.ensemble import FORKED, Places
 from standfast.errors import UserError
 from standfast.gate import held, voter
 from standfast.kraft.controllers import Controllers, QuorumState, describe
@@ -41,6 +41,8 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
     others, data = _others(args.others), args.data
     found = formatted.read(data)
     identity = formatted.remembered(data) or found
+    if identity and identity.node != args.id and _serves(others, identity.cluster):
+        identity = formatted.Identity.new(identity.cluster, args.id)  # a clone: it is refilled
     if identity is None or identity.node != args.id:
         return _unformatted(data, identity)
     log = metadata_log.of_voter(data)
@@ -68,11 +70,20 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
     counted = max((committed_on(state, args.id) for state in leaders.values()), default=0)
     if not fault and log.end < counted:
         fault = f"its log ends at offset {log.end}, and its leader counts on it up to {counted}"
-    if fault:
+    if fault := fault or voter.forked(home, lambda: bool(leaders)):
         return _refilled(args, home, others, identity, fault)
     formatted.remember(data, identity)
     held.over(home, CAUSE, f"voter {args.id} starts")
     return ""
+
+
+def _serves(others: dict[int, str], cluster: str) -> bool:
+    """Whether the other voters have an active controller, of that cluster."""
+    try:
+        with Controllers(list(others.values())) as controllers:
+            return controllers.cluster_id(voter.PATIENCE) == cluster
+    except OSError:
+        return False
 
 
 def _unformatted(data: Path, identity: formatted.Identity | None) -> str:
@@ -102,6 +113,7 @@ def _refilled(
     to = metadata_log.put_log_aside(args.data, args.aside, time.strftime(STAMP))
     formatted.write(args.data, identity)
     metadata_log.begin(args.data, state.epoch, state.leader)
+    (home / FORKED).unlink(missing_ok=True)
     if to:
         held.tell(home, CAUSE, f"{fault}; its data were moved to {to}, it gets its leader's")
     else:

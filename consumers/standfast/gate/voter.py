@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from standfast import textfile
 from standfast.ensemble import ensemble
 from standfast.gate import held
 from standfast.on_disk import zookeeper
@@ -53,7 +54,8 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
         to = put_aside(begun, args.aside, time.strftime(STAMP))
         say(f"gate: {begun} was begun and never flushed: moved to {to}", 4)
     others = [other for other in args.others.split(",") if other]
-    if fault := zookeeper.fault(*places):
+    fault = zookeeper.fault(*places) or _cloned(args)
+    if fault := fault or forked(home, lambda: quorum(others)):
         return _refilled(args, home, others, places, fault)
     why = _left_out(args, others) if any(place.exists() for place in places) else ""
     if not why:
@@ -77,9 +79,31 @@ def _refilled(
     for place in dict.fromkeys(places):
         if place.exists():
             to.append(str(put_aside(place, args.aside, f"{stamp}/{place.parent.name}")))
+    if _cloned(args):
+        textfile.write(args.data / "myid", f"{args.id}\n")
+    (home / ensemble.FORKED).unlink(missing_ok=True)
     moved = " and ".join(to)
     held.tell(home, CAUSE, f"{fault}; its data were moved to {moved}, it gets its leader's")
     return ""
+
+
+def _cloned(args: argparse.Namespace) -> str:
+    """Say so if the data are another voter's. Raises OSError."""
+    myid = args.data / "myid"
+    number = myid.read_text(errors="replace").strip() if myid.exists() else ""
+    return (
+        f"its data are those of voter {number}"
+        if number.isdecimal() and int(number) != args.id
+        else ""
+    )
+
+
+def forked(home: Path, others_serve: Callable[[], bool]) -> str:
+    """Return the probe's finding that this voter may have another history than the quorum. It
+    counts only while the others can refill the voter. Raises OSError.
+    """
+    mark = home / ensemble.FORKED
+    return mark.read_text(encoding="utf-8") if mark.exists() and others_serve() else ""
 
 
 def _left_out(args: argparse.Namespace, others: list[str]) -> str:

@@ -20,7 +20,12 @@ if TYPE_CHECKING:
 
 def refusal(data: Path, me: int, seen: Seen) -> str:
     """Return why broker `me` must not start on this directory, or "". Raises OSError."""
-    return stranger(data, seen.cluster)
+    if not (why := stranger(data, seen.cluster)) and (owner := small_files.owner(data)) not in (
+        None,
+        me,
+    ):
+        return f"its data are those of broker {owner}; check which disk this is"
+    return why
 
 
 def prepare(

@@ -11,8 +11,6 @@ On KRaft it also elects its own broker for a leaderless partition, if that loses
 
 from __future__ import annotations
 
-import ctypes
-import os
 import threading
 import time
 from collections.abc import Mapping
@@ -224,14 +222,8 @@ def sync(data: Path) -> None:
     only copy. A failure raises an alarm.
     """
     began = time.monotonic()
-    libc = ctypes.CDLL(None, use_errno=True)
     try:
-        folder = os.open(data, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            if libc.syncfs(folder) != 0:
-                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-        finally:
-            os.close(folder)
+        textfile.sync_file_system(data)
     except OSError as error:
         # Its own cause: under the last stand's cause the alarm would be held for an hour.
         alarm("disk", f"{data} could not be synced, and holds the only copy: {error.strerror}")

@@ -77,10 +77,17 @@ class Controllers:
 
     def registered(self, timeout: float) -> set[int]:
         """The ids of the controllers that have registered with the active one."""
+        return {node["id"] for node in self._cluster(timeout)["nodes"]}
+
+    def cluster_id(self, timeout: float) -> str:
+        """The id of the active controller's cluster."""
+        return str(self._cluster(timeout)["cluster_id"])
+
+    def _cluster(self, timeout: float) -> Values:
         asked = requests.describe_cluster()
         response = self._change(lambda _: asked, schemas.DESCRIBE_CLUSTER, timeout)
         _complain(response)
-        return {node["id"] for node in response["nodes"]}
+        return response
 
     def image(self, timeout: float) -> Image:
         """Return the metadata: all that was committed before the call began, and nothing that is

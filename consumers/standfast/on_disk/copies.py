@@ -20,19 +20,27 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
-from standfast.on_disk import small_files
+from standfast.on_disk import small_files, stamp
 from standfast.on_disk.aside import STAMP, put_aside
 from standfast.on_disk.content import WINDOW, Content
 from standfast.on_disk.layout import DATA
 from standfast.on_disk.metadata_log import FOLDER
-from standfast.on_disk.segments import Damaged, batches, checkpoint, end_of, segments
+from standfast.on_disk.segments import Batch, Damaged, batches, checkpoint, end_of, segments
 
 if TYPE_CHECKING:
     import argparse
 
 CLEAN = ".kafka_cleanshutdown"  # if this file exists, Kafka recovers nothing at its start
+RECENT_BYTES, RECENT_SHARES = 64 << 20, 16  # of all replicas' ends, shared by so many at least
+
+
+class Ends(NamedTuple):
+    """A replica's `last` batch, and the one with which its `recent` bytes in that segment begin."""
+
+    recent: Batch
+    last: Batch
 
 
 @dataclass(frozen=True)
@@ -85,6 +93,9 @@ class Data:
         self.cleaned = checkpoint(folder / small_files.CLEANED).keys()
         vouch = (small_files.HIGH, small_files.META)
         self._lost = [path for path in small_files.damaged(folder) if path.name in vouch]
+        self._older = stamp.older(folder)
+        self._recent = RECENT_BYTES // max(RECENT_SHARES, len(self.partitions()))
+        self._ends: dict[Path, Ends | None] = {}  # of the segments that were read
 
     def fault(
         self, partition: str, compacted: bool, flushed: bool, everything: bool = False
@@ -99,7 +110,9 @@ class Data:
         found = segments(folder) if folder.is_dir() else []
         if not found:
             what = "is not there" if not folder.is_dir() else "holds no segment"
-            return None if self._new(partition) else Fault(partition, f"its directory {what}")
+            if self._new(partition) and not self._older:
+                return None
+            return Fault(partition, self._older or f"its directory {what}")
         compacted = compacted or partition in self.cleaned  # its gaps outlast a change of policy
         recovered = self._flushed.get(partition, 0)
         # Without the high watermarks, all that was flushed counts as acknowledged.
@@ -114,7 +127,8 @@ class Data:
             try:
                 end = None
                 if read:
-                    end = _read(path, high if last else None)
+                    ends = self._read(path, high if last else None)
+                    end = ends.last.last + 1 if ends else bases[number]
                 elif not compacted:
                     end = end_of(path)
             except Damaged as damage:
@@ -128,8 +142,27 @@ class Data:
                 return Fault(partition, why, found[number + 1])
         if flushed and end is not None and end < high:
             return Fault(partition, f"it ends at offset {end}, and was acknowledged up to {high}")
+        if self._older:
+            return Fault(partition, self._older)
         if lost := [*own, *self._lost]:
             return Fault(partition, f"{lost[0].name} cannot be parsed", intact=True)
+        return None
+
+    def _read(self, path: Path, acknowledged: int | None) -> Ends | None:
+        """Check every batch of a segment; None if it has none. Raises Damaged and OSError."""
+        since, recent, last = path.stat().st_size - self._recent, None, None
+        for last in batches(path, acknowledged=acknowledged):
+            if recent is None and last.position + last.size > since:
+                recent = last
+        self._ends[path] = Ends(recent or last, last) if last else None
+        return self._ends[path]
+
+    def ends(self, partition: str) -> Ends | None:
+        """The end of a replica; None if it has no batch, or that segment is damaged."""
+        with suppress(Damaged, OSError):
+            for path in reversed(segments(self.folder / partition)):
+                if found := self._ends[path] if path in self._ends else self._read(path, 0):
+                    return found
         return None
 
     def _new(self, partition: str) -> bool:
@@ -191,6 +224,7 @@ class Data:
             return f"{fault}: its records are kept"
         if fault.since is None:
             return f"{fault}: what is missing is fetched from its leader"
+        self._ends.pop(fault.since, None)
         name, moved, to = time.strftime(STAMP), 0, aside
         # Save the whole part first: on a full disk, a copy that leads would otherwise lack it.
         whole = _whole(fault.since, fault.position) if fault.position else None
@@ -227,11 +261,3 @@ def _whole(damaged: Path, size: int) -> Path:
         out.flush()
         os.fsync(out.fileno())
     return partial
-
-
-def _read(path: Path, acknowledged: int | None) -> int:
-    """The offset after a segment's last batch, every batch read and checked. Raises Damaged."""
-    end = int(path.stem)
-    for batch in batches(path, acknowledged=acknowledged):
-        end = batch.last + 1
-    return end

@@ -14,3 +14,5 @@ ROLLS = Path("/var/lib/standfast/roll.jsonl")  # the journal of rolls
 GUARDED = Path("/var/lib/standfast/guardian/journal.jsonl")  # what the guardian did
 LAST_STAND = RUN / "guardian/last-stand.json"  # is there while one lasts
 NARROWED = SETS / "ensemble"  # has files while ZooKeeper's ensemble is narrowed
+TRUNCATIONS = DATA.with_name("truncations.log")  # the broker's lines about committed records
+ROLLBACK = Path("/var/lib/standfast/rollback")  # is there once the quorum has gone back in time

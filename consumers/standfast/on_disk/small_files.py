@@ -61,6 +61,12 @@ def properties(path: Path) -> dict[str, str] | None:
     return dict(row.split("=") for row in rows)
 
 
+def owner(data: Path) -> int | None:
+    """The broker that a log directory's meta.properties names, in either mode."""
+    found = properties(data / META) or {}
+    return int(number) if (number := found.get("node.id", found.get("broker.id"))) else None
+
+
 def damaged(folder: Path) -> list[Path]:
     """Return the files of a log directory, or of one replica's folder, that cannot be parsed."""
     parsers = {**dict.fromkeys((*OFFSETS, EPOCHS), entries), METADATA: topic_id, META: properties}

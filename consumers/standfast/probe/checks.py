@@ -10,8 +10,11 @@ from standfast.kraft.controllers import Controllers
 from standfast.probe.certificates import Certificates
 from standfast.probe.committed import Committed
 from standfast.probe.dual_write import SESSION, DualWrite
+from standfast.probe.losses import Losses
+from standfast.probe.stamps import Stamps
 from standfast.probe.stuck_copies import Fetching
 from standfast.probe.unregistered import InZooKeeper, OnKRaft, admitted
+from standfast.quorum.connect import connect, of_both
 from standfast.quorum.zookeeper import ZooKeeperQuorum
 
 if TYPE_CHECKING:
@@ -37,7 +40,10 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
     brokers = [one for one in watches if one.server.broker_id is not None]
     # A client serves one thread.
     client = partial(Controllers, host.controllers)
-    found: list[Turns] = []
+    found: list[Turns] = [Losses()]
+    old = list(host.voters.values()) if host.metadata == "zookeeper" else []
+    if voters := {mode: at for mode, at in (("zookeeper", old), ("kraft", host.controllers)) if at}:
+        found.append(Stamps(connect(*of_both(voters, "voters")), watches))
     for one in (one for one in watches if one.server.named):
         found.append(Committed(one.server, one.ready, client().quorum))
         if beside := host.servers.get("zookeeper"):

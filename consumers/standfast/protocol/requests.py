@@ -30,11 +30,14 @@ FETCH_BYTES = 8 << 20
 class Api(IntEnum):
     """Kafka's API keys."""
 
+    PRODUCE = 0
     FETCH = 1
+    LIST_OFFSETS = 2
     METADATA = 3
     FIND_COORDINATOR = 10
     DESCRIBE_GROUPS = 15
     API_VERSIONS = 18
+    OFFSET_FOR_LEADER_EPOCH = 23
     DESCRIBE_ACLS = 29
     DESCRIBE_CONFIGS = 32
     DESCRIBE_LOG_DIRS = 35
@@ -81,6 +84,37 @@ def metadata_with_ids(topics: Iterable[str]) -> Request:
     """Creates no topic, and asks for no authorized operations."""
     asked = _compact_array(bytes(16) + _compact_text(topic) + TAGS for topic in topics)  # no id
     return Request(Api.METADATA, 12, TAGS + asked + FALSE + FALSE + TAGS)
+
+
+def produce(topic: str, number: int, batch: bytes, seconds: float) -> Request:
+    """One batch with acks=all, outside a transaction."""
+    topics = _one_partition(topic, number, compact_count(len(batch)) + batch)
+    return Request(
+        Api.PRODUCE, 9, TAGS + COMPACT_NULL + pack(">h", -1) + _ms(seconds) + topics + TAGS
+    )
+
+
+def fetch_partition(topic: str, number: int, offset: int, most: int) -> Request:
+    """As a consumer that reads uncommitted transactions too, at once. The first batch is whole."""
+    head = pack(">iiiibii", NO_REPLICA, 0, 0, most, 0, 0, -1)
+    topics = _one_partition(topic, number, pack(">iqiqi", -1, offset, -1, -1, most))
+    forgotten, rack = _compact_array([]), _compact_text("")
+    return Request(Api.FETCH, 12, TAGS + head + topics + forgotten + rack + TAGS)
+
+
+def list_first_offset(topic: str, number: int) -> Request:
+    """ListOffsets for the earliest one, in any leader epoch."""
+    topics = _one_partition(topic, number, pack(">iq", -1, -2))
+    return Request(Api.LIST_OFFSETS, 6, TAGS + pack(">ib", NO_REPLICA, 0) + topics + TAGS)
+
+
+def offset_for_leader_epoch(epochs: Mapping[tuple[str, int], int]) -> Request:
+    """Where these epochs end, by topic and partition, whatever the leader's present epoch."""
+    topics: dict[str, list[bytes]] = {}
+    for (topic, number), epoch in epochs.items():
+        topics.setdefault(topic, []).append(pack(">iii", number, -1, epoch) + TAGS)
+    asked = _compact_array(_compact_text(t) + _compact_array(of) + TAGS for t, of in topics.items())
+    return Request(Api.OFFSET_FOR_LEADER_EPOCH, 4, TAGS + pack(">i", NO_REPLICA) + asked + TAGS)
 
 
 def find_coordinator(group: str) -> Request:
@@ -234,8 +268,12 @@ def compact_count(of: int) -> bytes:
 
 def _metadata_log(fields: bytes) -> bytes:
     """A list of topics with the metadata log's one partition, whose other `fields` are given."""
-    partitions = _compact_array([pack(">i", 0) + fields + TAGS])
-    return _compact_array([_compact_text(METADATA_TOPIC) + partitions + TAGS])
+    return _one_partition(METADATA_TOPIC, 0, fields)
+
+
+def _one_partition(topic: str, number: int, fields: bytes) -> bytes:
+    partitions = _compact_array([pack(">i", number) + fields + TAGS])
+    return _compact_array([_compact_text(topic) + partitions + TAGS])
 
 
 def _ms(seconds: float) -> bytes:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, Protocol
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from standfast.on_disk.stamp import Stamp
     from standfast.servers.registered import State
 
 PATIENCE = 2.0  # seconds for one answer to a guardian
@@ -105,6 +106,7 @@ class Seen:
     `controlled`: Kafka's controller runs without brokers. It then takes a broker out of the ISRs on
     request, and shrinks them whether this one starts or not. `offset`: that of its metadata log.
     `topic_ids`: by partition, where Kafka discards a replica that does not name its topic's id.
+    `stamps`: by broker id, the latest stamp of its disk.
     """
 
     states: dict[str, State] = field(default_factory=dict)
@@ -116,6 +118,7 @@ class Seen:
     controlled: bool = False
     offset: int = 0
     topic_ids: dict[str, str] = field(default_factory=dict)
+    stamps: dict[int, Stamp] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -166,6 +169,12 @@ class Quorum(Protocol):
 
     def tell(self, me: int, damaged: Collection[str]) -> None:
         """Tell the other brokers' gates which partitions are damaged here."""
+
+    def stamps(self) -> dict[int, Stamp]:
+        """Return the stamp of each broker's disk, as of now."""
+
+    def put_stamp(self, me: int, stamp: Stamp) -> None:
+        """Store the stamp that broker `me` has on its disk already."""
 
     def copy(self) -> Mapping[str, bytes]:
         """Return by name the files of a broker's copy of the metadata as of now, if it has one."""

@@ -18,6 +18,7 @@ from standfast.kraft import notes
 from standfast.kraft.controllers import STALE_EPOCH, Controllers, Declined
 from standfast.kraft.image import CLUSTER, NO_LEADER, TOPIC, Image
 from standfast.on_disk.layout import GUARDED
+from standfast.on_disk.stamp import Stamp, parsed
 from standfast.quorum import election, kept
 from standfast.quorum.elector import FRESH, Elector
 from standfast.quorum.interface import (
@@ -158,6 +159,7 @@ class KRaftQuorum:
             brokers=_live(image), cluster=image.cluster_id, controlled=True, offset=image.offset
         )
         standing = image.notes
+        seen.stamps.update(parsed(notes.under(notes.DISK, image.notes)))
         for topic, (topic_id, own, partitions) in image.topics.items():
             for number, p in partitions.items():
                 name = f"{topic}-{number}"
@@ -179,6 +181,14 @@ class KRaftQuorum:
 
     def tell(self, me: int, damaged: Collection[str]) -> None:
         """No gate waits for another: a damaged broker leaves by itself."""
+
+    def stamps(self) -> dict[int, Stamp]:
+        with _asking():
+            return parsed(notes.under(notes.DISK, self._read(SLOW).notes))
+
+    def put_stamp(self, me: int, stamp: Stamp) -> None:
+        with _asking():
+            self._controllers.alter_configs({CLUSTER: {f"{notes.DISK}{me}": str(stamp)}}, SLOW)
 
     def copy(self) -> dict[str, bytes]:
         with _asking():

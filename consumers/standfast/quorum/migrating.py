@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from kazoo.client import KazooClient
 
+    from standfast.on_disk.stamp import Stamp
     from standfast.quorum.interface import Quorum
     from standfast.quorum.zookeeper import ZooKeeperQuorum
 
@@ -102,7 +103,9 @@ class MigratingQuorum:
     def partitions(self, flush: bool) -> Seen:
         """Confirmed afterwards: a cut that came too late for the copy is then not believed."""
         try:
-            return self._rules.partitions(flush)
+            seen = self._rules.partitions(flush)
+            seen.stamps.update(self._latest(seen.stamps))
+            return seen
         finally:
             self._confirm()
 
@@ -111,6 +114,23 @@ class MigratingQuorum:
 
     def tell(self, me: int, damaged: Collection[str]) -> None:
         self._rules.tell(me, damaged)
+
+    def stamps(self) -> dict[int, Stamp]:
+        self._confirm()
+        return self._latest(self._rules.stamps())
+
+    def _latest(self, ruling: dict[int, Stamp]) -> dict[int, Stamp]:
+        """Kafka does not copy ZooKeeper's stamps, and may copy those of an earlier migration."""
+        old = self._zookeeper.stamps() if self._rules is self._kraft else {}
+        return ruling | {
+            n: of for n, of in old.items() if n not in ruling or of.counter > ruling[n].counter
+        }
+
+    def put_stamp(self, me: int, stamp: Stamp) -> None:
+        """In both quorums, since the migration may be taken back."""
+        self._rules.put_stamp(me, stamp)
+        if self._rules is self._kraft:
+            self._zookeeper.put_stamp(me, stamp)
 
     def copy(self) -> dict[str, bytes]:
         """Such a broker deletes its copy of the metadata log at each start."""

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients
+from standfast.on_disk.stamp import Stamp, parsed
 from standfast.quorum.interface import Action, Seen, Sight, Unknown
 from standfast.quorum.registry import Registry
 from standfast.servers import deregister, registered
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 GATES = "/standfast/gates"  # a node for each waiting gate, listing its damaged partitions
+DISKS = "/standfast/disks"  # a node for each broker, with the latest stamp of its disk
 SLOW = 5.0  # seconds for one answer to a gate or a rescue: a busy machine's may take three
 
 
@@ -87,6 +89,25 @@ class ZooKeeperQuorum:
             asked = client.create_async(f"{GATES}/{me}", content, ephemeral=True, makepath=True)
             asked.get(timeout=SLOW)
 
+    def stamps(self) -> dict[int, Stamp]:
+        with self._asking() as client:
+            client.sync_async("/brokers").get(timeout=SLOW)
+            return _stamps(client)
+
+    def put_stamp(self, me: int, stamp: Stamp) -> None:
+        from kazoo.exceptions import NoNodeError
+
+        path, content = f"{DISKS}/{me}", json.dumps({"stamp": str(stamp)}).encode()
+        with self._asking() as client:
+            try:
+                client.set_async(path, content, -1).get(timeout=SLOW)
+            except NoNodeError:
+                # The probe has the operator's identity, and the brokers must own what it creates.
+                acl = None
+                with suppress(NoNodeError):  # no broker ever started, so this is a gate
+                    acl = client.get_acls_async("/brokers/ids").get(timeout=SLOW)[0]
+                client.create_async(path, content, acl=acl, makepath=True).get(timeout=SLOW)
+
     def copy(self) -> dict[str, bytes]:
         return {}
 
@@ -154,8 +175,9 @@ def _look(client: KazooClient, flush: bool) -> Seen:
         return Seen(cluster=cluster)  # no broker ever started here
     brokers = {n: _address(content) for n, content in _nodes(client, "/brokers/ids").items()}
     told = {n: frozenset(content) for n, content in _nodes(client, GATES).items()}
+    seen = Seen(brokers=brokers, told=told, cluster=cluster, stamps=_stamps(client))
     try:
-        return _partitions(client, flush, Seen(brokers=brokers, told=told, cluster=cluster))
+        return _partitions(client, flush, seen)
     except NoNodeError as error:
         raise NoNodeError("a topic was deleted while it was read") from error
 
@@ -186,6 +208,10 @@ def _nodes(client: KazooClient, folder: str) -> dict[int, Any]:
         with suppress(NoNodeError):  # it went meanwhile
             found[int(name)] = json.loads(asked.get(timeout=SLOW)[0])
     return found
+
+
+def _stamps(client: KazooClient) -> dict[int, Stamp]:
+    return parsed({str(n): content["stamp"] for n, content in _nodes(client, DISKS).items()})
 
 
 def _address(broker: Mapping[str, Any]) -> str:

@@ -328,6 +328,8 @@ class MachineSeen:
     peers: tuple[tuple[str, int], ...] = ()  # who is connected from elsewhere, and to which port
     consumer_units: tuple[str, ...] = ()  # those installed, also where the inventory lacks them
     membership: str = ""  # its record of its cluster, for cluster.renewal.membership
+    losses: tuple[str, ...] = ()  # its findings of lost records (standfast.salvage.findings)
+    older: str = ""  # why its start gate keeps the broker's disk from leading
 
     def set_of(self, service: str) -> SetSeen:
         """The sets of a service; an empty SetSeen where the machine has none."""

@@ -26,6 +26,7 @@ MOMENTS = (
     "/zookeeper", "/brokers/ids", "/controller", "/controller_epoch", "/admin", "/config/changes",
     "/isr_change_notification", "/log_dir_event_notification", "/standfast/gates",
     "/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes",
+    "/standfast/disks",
 )  # fmt: skip
 
 

@@ -17,7 +17,7 @@ from standfastctl.cluster.recovery.losses import members
 from standfastctl.cluster.recovery.under_way import last_stand, narrowed, survivor
 from standfastctl.cluster.renewal.certificates import ended
 from standfastctl.cluster.sizes import show_size
-from standfastctl.cluster.status import authority
+from standfastctl.cluster.status import authority, losses
 from standfastctl.cluster.status.explain import Cause, Explain
 from standfastctl.cluster.status.overview import disk_view, lag
 from standfastctl.cluster.status.way_back import way_back
@@ -36,6 +36,7 @@ def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -
         *first,
         *disks(cluster, seen, explain),
         *quorum(cluster, seen, explain),
+        *losses.causes(cluster, seen),
         *brokers(cluster, seen, explain),
         *partitions(cluster, seen, writes, explain),
         *ensemble(cluster, seen, explain),

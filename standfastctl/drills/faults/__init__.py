@@ -15,6 +15,7 @@ from standfastctl.drills.faults import (
     machines,
     memory,
     mistakes,
+    older,
     processes,
 )
 from standfastctl.drills.ground import Ground
@@ -216,6 +217,7 @@ KINDS: dict[str, Kind] = {
     "power cut on all with one host staying dead": Kind(
         blackouts.stays_dead, _or_the_last, 5, 70, voter=CONTROLLER
     ),
+    **{kind: Kind(older.comes_back, _each_host, 0.25, 120) for kind in older.KINDS},
 }
 NOT_HERE = {
     "clock jumps under a running process": "the hosts of a lab share this machine's clock, which "

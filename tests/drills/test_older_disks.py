@@ -1,0 +1,157 @@
+"""Disks that come back older: noticed by their stamps, or else caught by the others' gates."""
+
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from standfast.feed.ledger import read_ledger
+from standfastctl.cluster.files.layout import OURS, TRUNCATIONS
+from standfastctl.drills import hosts
+from standfastctl.drills.fab import fab
+from standfastctl.drills.faults import older, strike
+from standfastctl.drills.ground import Entry, Ground
+from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.plan import Planned
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, NotYet, now, wait_until
+from tests.drills.conftest import nothing_is_lost
+from tests.drills.own_topic import topic, whole
+
+pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+RUNNING = older.AGES["snapshot of a running host"]
+NO_STAMPS = {"on_disk/stamp.py": "def parsed(texts): return {}"}
+NO_SALVAGE = {"gate/discards.py": "def keep(*_): pass"}
+
+
+def missing(it):
+    """The acknowledged records that the log lacks, whatever the sinks hold."""
+    ledger = read_ledger(it.stream.ledger)
+    return ledger.acknowledged - in_log(it.cluster, it.stream.topic, ledger.feed).sequences
+
+
+def status(it, pattern):
+    def look():
+        text = " ".join(fab(it.cluster.path, "status").text.split())
+        if not re.search(pattern, text):
+            raise NotYet(text)
+        return text
+
+    return wait_until(look, LONG, f"status to say {pattern}", every=3)
+
+
+def salvage(it, *options):
+    done = fab(it.cluster.path, "salvage", *options)
+    print(done.text)
+    return done
+
+
+@contextmanager
+def own_load(cluster, lab, folder, overrides=None):
+    """A load that no sink reads, on machines whose programs have these lines added."""
+
+    def everywhere(script):
+        restart = "sync -f . && systemctl restart standfast-probe"
+        for name in cluster.nodes:
+            it.run(name, f"cd {OURS}/lib/standfast && {script} && {restart}")
+
+    with (
+        topic(cluster, "older", 3) as name,
+        Stream(cluster, folder, topic=name, rate=100, name="older") as stream,
+    ):
+        it = Ground(cluster, lab, stream, folder / "faults.jsonl", print)
+        try:
+            for file, line in (overrides or {}).items():
+                everywhere(f"echo '{line}  # drill' >> {file}")
+            stream.start()
+            wait_until(lambda: stream.acknowledged, LONG, "an acknowledgement")
+            yield it
+        finally:
+            stream.stop()
+            it.heal()
+            for file in overrides or ():
+                everywhere(f"sed -i '/# drill$/d' {file}")
+            whole(cluster, lab, stream, folder)
+            salvage(it, "--dismiss")
+            fab(cluster.path, "refill", "--yes")
+
+
+def reverted(it, names, age=RUNNING, first=True):
+    older.revert(it, names, age, first, Entry("older", "data", list(names)))
+
+
+@pytest.mark.parametrize("kind", older.KINDS)
+def test_an_older_disk_never_leads_and_the_cluster_heals_by_itself(ground, kind):
+    host, began = next(iter(ground.cluster.hosts)), now()
+    strike(ground, Planned(kind, (host,)))
+    assert "no replica on it may lead" in hosts.journal(
+        ground.cluster, host, "kafka.service", began
+    )
+    status(ground, r"\bfull: ")
+    print(nothing_is_lost(ground).acknowledged, "acknowledged")
+    assert not missing(ground)
+
+
+@pytest.mark.parametrize("age", ["snapshot of a running host", "earlier disk"])
+def test_without_stamps_the_other_gates_keep_every_record(cluster, lab, tmp_path, age):
+    with own_load(cluster, lab, tmp_path, NO_STAMPS) as it:
+        reverted(it, [next(iter(cluster.hosts))], older.AGES[age])
+        it.in_sync()
+        assert it.stream.stop()
+        print(len(lacked := missing(it)), "were missing")
+        assert lacked, "the older disk never led"
+        status(it, r"degraded: .* its leader lacks .*standfastctl salvage")
+        shown = salvage(it)
+        assert (shown.code, "salvage --send all" in shown.text) == (1, True)
+        assert salvage(it, "--send", "all").code == 0
+        assert not missing(it)
+        status(it, r"\bfull: ")
+
+
+def test_without_either_the_records_are_lost_and_kafkas_truncation_is_reported(
+    cluster, lab, tmp_path
+):
+    host, other, *_ = cluster.hosts
+    with own_load(cluster, lab, tmp_path, NO_STAMPS | NO_SALVAGE) as it:
+        began = now()
+        reverted(it, [host])
+        it.in_sync()
+        assert it.stream.stop()
+        print(len(lacked := missing(it)), "are missing")
+        assert lacked
+        assert "below high watermark" in it.run(other, f"cat {TRUNCATIONS}")
+        status(it, r"degraded: .*below high watermark")
+        assert "alarm truncated" in hosts.journal(cluster, other, "standfast-probe.service", began)
+    status(it, r"\bfull: ")
+
+
+def test_if_every_disk_is_older_status_says_so_and_an_operator_decides(cluster, lab, tmp_path):
+    with own_load(cluster, lab, tmp_path) as it:
+        reverted(it, list(cluster.hosts), older.Age(folders=older.AGES["earlier disk"].folders))
+        print(status(it, r"down: .*the disk is from .* ran until .*standfastctl rescue"))
+
+        def rescued():
+            done = fab(cluster.path, "rescue", "--elect", "all", "--yes")
+            if done.code or "leads from offset" not in done.text:
+                raise NotYet(done.text)
+            return done.text
+
+        print(wait_until(rescued, 3 * LONG, "the rescue", every=5))
+        it.in_sync()
+        it.flows()
+
+
+def test_a_majority_of_older_voters_is_found_out_by_the_intact_host(cluster, lab, tmp_path):
+    *pair, intact = cluster.hosts
+    if cluster.witnesses:
+        pytest.skip("needs three voters: INVENTORY=inventory/lab-three.yml, or lab-kraft-three.yml")
+    with own_load(cluster, lab, tmp_path) as it:
+        reverted(it, pair)
+        status(it, rf"{intact}: its leader lacks .*{intact}: the quorum has gone back")
+        it.in_sync()
+        assert it.stream.stop()
+        print(len(missing(it)), "were missing")
+        salvage(it, "--send", "all")
+        assert not missing(it)
+        assert salvage(it, "--dismiss").code == 0
+        status(it, r"\bfull: ")
