@@ -18,7 +18,6 @@ from standfastctl.lab.shell import LabError, run, wait_until
 
 FS_IOC_SHUTDOWN = 0x8004587D
 WITHOUT_FLUSHING = 2
-FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 # Seconds that the kernel may take to tear down a killed host: a busy machine was seen to write back
 # the disk's dirty pages for 80.
 GONE = 240.0
@@ -196,23 +195,13 @@ def last_words(plan: Plan, host: str) -> str:
 
 def cut_disk(plan: Plan, host: str) -> None:
     """Make the disk stop dead: what was not flushed to it by now is lost, as in a power cut."""
-    with _mounted_disk(plan, host, "its power cannot be cut") as fd:
+    with mounted_disk(plan, host, "its power cannot be cut") as fd:
         fcntl.ioctl(fd, FS_IOC_SHUTDOWN, WITHOUT_FLUSHING.to_bytes(4, "little"))
 
 
 @contextmanager
-def still_disk(plan: Plan, host: str) -> Iterator[None]:
-    """Flush a running host's disk, and hold every write to it, as for a snapshot of a VM."""
-    with _mounted_disk(plan, host, "its disk cannot be frozen") as fd:
-        fcntl.ioctl(fd, FIFREEZE, 0)
-        try:
-            yield
-        finally:
-            fcntl.ioctl(fd, FITHAW, 0)
-
-
-@contextmanager
-def _mounted_disk(plan: Plan, host: str, otherwise: str) -> Iterator[int]:
+def mounted_disk(plan: Plan, host: str, otherwise: str) -> Iterator[int]:
+    """Yield a descriptor of a running host's file system."""
     for pid in processes(group(plan, host)):
         disk = Path(f"/proc/{pid}/root{plan.state}/{host}/disk")
         if (disk / "upper").is_dir():

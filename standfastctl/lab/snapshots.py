@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import fcntl
 from collections.abc import Sequence
-from contextlib import nullcontext
+from contextlib import ExitStack
 from pathlib import Path
 
 from standfastctl.lab import host as hosts
 from standfastctl.lab.plan import Plan
 from standfastctl.lab.shell import LabError, run
 
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 # In a mount namespace of its own, so that no mount outlives it. Users have other ids on each host.
 FOLDERS = """
 image=$1 disk=$2 && shift 2 && mount -t tmpfs none /mnt && mkdir /mnt/from /mnt/to
@@ -26,7 +28,11 @@ umount /mnt/from /mnt/to
 
 def take(plan: Plan, host: str, image: Path) -> None:
     """Copy the disk of a host, whether it runs or not, to `image`."""
-    with hosts.still_disk(plan, host) if hosts.runs(plan, host) else nullcontext():
+    with ExitStack() as stack:
+        if hosts.runs(plan, host):  # flush it, and hold every write, as a hypervisor does
+            disk = stack.enter_context(hosts.mounted_disk(plan, host, "it cannot be frozen"))
+            fcntl.ioctl(disk, FIFREEZE, 0)
+            stack.callback(fcntl.ioctl, disk, FITHAW, 0)
         run("cp", "--reflink=auto", plan.disk_of(host), image, place=host, seconds=600)
 
 

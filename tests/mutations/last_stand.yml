@@ -22,8 +22,8 @@ consumers/standfast/guardian/guardian.py:
       text: self._sync(action)
       becomes: pass
     - why: Data are synced, not only looked at.
-      text: if libc.syncfs(folder) != 0
-      becomes: if False
+      text: textfile.sync_file_system(data)
+      becomes: pass
     - why: After a restart of its own broker nobody counts as met.
       text: self._start, self._met = start, frozenset()
       becomes: self._start = start

@@ -37,6 +37,7 @@ class Tree:
         self.lock = threading.Lock()
         self.gone = ""
         self.asked: list[str] = []
+        self.acls: dict[str, Any] = {}
 
     def __getitem__(self, path: str) -> Any:
         """A node's content; None where there is none."""
@@ -93,7 +94,13 @@ class Client:
             content, version = self.tree.nodes[path]
         return Answer((content, SimpleNamespace(version=version, mtime=5, ephemeralOwner=0)))
 
-    def create_async(self, path: str, content: bytes, ephemeral: bool, makepath: bool) -> Answer:
+    def get_acls_async(self, path: str) -> Answer:
+        return Answer((f"as {path}", None) if self.exists_async(path).get(1) else NoNodeError())
+
+    def create_async(
+        self, path: str, content: bytes, makepath: bool, ephemeral: bool = False, acl: Any = None
+    ) -> Answer:
+        self.tree.acls[path] = acl
         assert makepath, "nobody else makes its folder"
         if ephemeral:
             self._mine.append(path)

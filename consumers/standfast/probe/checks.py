@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from standfast.clients import identity
 from standfast.kraft.controllers import Controllers
@@ -20,19 +20,8 @@ from standfast.quorum.zookeeper import ZooKeeperQuorum
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from standfast.probe.decide import Process
-    from standfast.probe.turns import Turns
-    from standfast.servers.local import Host, Server
-
-
-class Watched(Protocol):
-    """A server as the probe sees it: standfast.probe.probe.Watch."""
-
-    server: Server
-
-    def ready(self) -> Process | None: ...
-
-    def running(self) -> tuple[Process | None, bool]: ...
+    from standfast.probe.turns import Turns, Watched
+    from standfast.servers.local import Host
 
 
 def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:

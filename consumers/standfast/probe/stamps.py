@@ -24,8 +24,8 @@ from standfast.supervision import HOUR, Sparing, alarm, say
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from standfast.probe.checks import Watched
     from standfast.probe.decide import Process
+    from standfast.probe.turns import Watched
     from standfast.quorum.interface import Quorum
 
 EVERY = 5.0  # seconds between two stamps: a snapshot that is younger passes for the present disk

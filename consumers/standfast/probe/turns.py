@@ -5,6 +5,21 @@ from __future__ import annotations
 import threading
 import time
 from abc import abstractmethod
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from standfast.probe.decide import Process
+    from standfast.servers.local import Server
+
+
+class Watched(Protocol):
+    """A server as the probe sees it: standfast.probe.probe.Watch."""
+
+    server: Server
+
+    def ready(self) -> Process | None: ...
+
+    def running(self) -> tuple[Process | None, bool]: ...
 
 
 class Turns(threading.Thread):

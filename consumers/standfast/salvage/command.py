@@ -47,10 +47,14 @@ def run(args: argparse.Namespace) -> int:
         elif there := store.kept(home / store.FOLDER):
             leaders = _leaders(args.brokers.split(","))
             for kept in there:
-                rows += _settle(kept, leaders, args.send.split(","))
+                try:
+                    rows += _settle(kept, leaders, args.send.split(","))
+                except Damaged as damage:
+                    then = "move it away: another host may keep the same records"
+                    raise Failure(str(kept.folder), f"is damaged ({damage}); {then}") from damage
         left = [findings.first_line(path) for path in findings.files(home)]
-    except (OSError, Damaged) as error:
-        raise Failure(str(getattr(error, "filename", "") or "salvage"), str(error)) from error
+    except OSError as error:
+        raise Failure(str(error.filename or "salvage"), error.strerror or str(error)) from error
     print(json.dumps({"findings": left, "tails": rows}))
     return 0
 

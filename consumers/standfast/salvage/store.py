@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from standfast import textfile
 from standfast.on_disk.aside import STAMP
 from standfast.on_disk.content import Content
-from standfast.on_disk.segments import batches, segments
+from standfast.on_disk.segments import Damaged, batches, segments
 from standfast.supervision import some
 
 if TYPE_CHECKING:
@@ -62,11 +62,15 @@ class Kept(NamedTuple):
 
     def batches(self, tail: Tail) -> Iterator[bytes]:
         """Yield a tail's batches, each checked. Raises OSError and Damaged."""
+        end = tail.first
         for path in segments(self.folder / tail.partition):
             with path.open("rb") as file:
                 content = Content(file)
                 for batch in batches(path):
                     yield content[batch.position : batch.position + batch.size]
+                    end = batch.last + 1
+        if end < tail.end:
+            raise Damaged(0, f"it ends at offset {end}, and was kept up to {tail.end}")
 
 
 def keep(data: Path, tails: Sequence[Tail], acknowledged: bool) -> str:

@@ -6,6 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from standfast.on_disk import layout as on_hosts
+from standfast.on_disk import stamp
+from standfast.salvage import store
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.model import CONTROLLER_IDS, Security
 from standfastctl.cluster.settings.values import producer_settings
@@ -41,4 +43,7 @@ def test_a_look_at_a_machine_reads_what_lies_there() -> None:
     assert str(look.IDENTITIES) == layout.IDENTITIES
     assert (look.REPLACEMENT, str(look.ZOOKEEPER)) == (layout.REPLACEMENT, layout.ZOOKEEPER)
     assert (str(look.CONTROLLER), look.CONTROLLER_IDS) == (layout.CONTROLLER, CONTROLLER_IDS)
+    assert f"{layout.DATA}/{stamp.OLDER}" == look.OLDER
+    kept = f"{layout.KAFKA}/{store.FOLDER}/*/{store.ALARM}"
+    assert (kept, layout.TRUNCATIONS, layout.ROLLBACK) == look.LOSSES
     assert look.ENSEMBLE.startswith(f"{layout.NARROWED}/")

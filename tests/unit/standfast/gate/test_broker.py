@@ -153,6 +153,7 @@ def test_a_broker_whose_copies_are_whole_starts_at_once(hosts: Hosts, clock: Clo
     before = dict(hosts.tree.nodes)
     assert hosts.starts() == 0
     assert clock.now == 1000.0
+    assert hosts.tree.nodes.pop("/standfast/disks/1")
     assert hosts.tree.nodes == before
     assert (hosts.data(1) / CLEAN).exists()
 

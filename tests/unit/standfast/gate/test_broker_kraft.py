@@ -92,33 +92,33 @@ def test_the_first_intact_broker_waits_for_no_session_and_stays_in_the_isr(hosts
 def test_nobody_else_is_fenced_while_a_broker_listens(hosts: Hosts) -> None:
     hosts.listening, hosts.off = {2}, {3}
     assert hosts.gate(1) == 0
-    assert hosts.kafka.asked == ["unregister"]
+    assert hosts.kafka.asked == ["alter_configs", "unregister"]
 
 
 def test_nor_after_a_crash_of_this_one_alone(hosts: Hosts) -> None:
     hosts.kafka.fence(1)
     assert (hosts.gate(1), hosts.clock.now) == (0, 1000.0)
-    assert hosts.kafka.asked == ["unregister"]
+    assert hosts.kafka.asked == ["alter_configs", "unregister"]
 
 
 def test_nor_by_a_broker_that_has_a_damaged_replica(hosts: Hosts) -> None:
     hosts.kafka.change(isr=[2, 3], leader=2)
     flip(hosts.data(1) / "trades-0" / f"{0:020}.log", 200)
-    assert (hosts.gate(1), hosts.kafka.asked) == (0, ["unregister"])
+    assert (hosts.gate(1), hosts.kafka.asked) == (0, ["alter_configs", "unregister"])
 
 
 def test_a_broker_that_listens_is_neither_fenced_nor_unregistered(hosts: Hosts) -> None:
     hosts.listening = {1}
     hosts.gate(1)
     hosts.empty(1)
-    assert (hosts.gate(1), hosts.kafka.asked) == (1, [])
+    assert (hosts.gate(1), hosts.kafka.asked) == (1, ["alter_configs"]), "only its stamp"
 
 
 def test_no_broker_starts_while_its_unregistration_may_still_arrive(hosts: Hosts) -> None:
     def lost() -> None:
         raise TimeoutError("timed out")
 
-    hosts.kafka.before["unregister"] = lost
+    hosts.kafka.before["alter_configs", "unregister"] = lost
     assert (hosts.gate(), hosts.gate()) == (1, 0)
 
 
@@ -224,7 +224,7 @@ def test_a_disk_that_is_not_this_brokers_is_refused_untouched(
 ) -> None:
     REFUSED[why](hosts)
     before = sorted(hosts.data(1).rglob("*"))
-    assert (hosts.gate(1), hosts.kafka.asked) == (1, [])
+    assert (hosts.gate(1), hosts.kafka.asked) == (1, ["alter_configs"]), "only its stamp"
     assert why in capsys.readouterr().err
     assert sorted(hosts.data(1).rglob("*")) == before
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from standfast.__main__ import main
-from standfast.ensemble.ensemble import RECORD, Places, Record
+from standfast.ensemble.ensemble import FORKED, RECORD, Places, Record
 from standfast.gate import controller as gate
 from standfast.kraft.controllers import QuorumState
 from standfast.on_disk import formatted, metadata_log
@@ -31,6 +31,7 @@ class Machine:
         self.places = Places(narrowed=home / "narrowed", home=home)
         self.data = controller(home / "data")
         self.leader: QuorumState | None = None
+        self.cluster = CLUSTER
 
     def ask(self, *_: object) -> QuorumState:
         if self.leader is None:
@@ -49,9 +50,8 @@ def it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     made = Machine(tmp_path)
     monkeypatch.setattr(gate, "Places", lambda home: made.places)
     monkeypatch.setattr(gate, "describe", made.ask)
-    monkeypatch.setattr(
-        gate, "Controllers", lambda _: nullcontext(SimpleNamespace(quorum=made.ask))
-    )
+    others = SimpleNamespace(quorum=made.ask, cluster_id=lambda _: made.ask() and made.cluster)
+    monkeypatch.setattr(gate, "Controllers", lambda _: nullcontext(others))
     return made
 
 
@@ -137,3 +137,23 @@ def test_an_empty_one_joins_a_quorum_that_lacks_only_itself(it: Machine, rejoins
         (it.places.narrowed / RECORD).write_text(Record((1, 2, 3), 1.0, "ops", 3, 11).dump())
     it.leader = leads(None, 20, 20)
     assert it.starts()
+
+
+def test_one_with_another_history_is_refilled_once_the_others_serve(it):
+    mark = it.places.home / FORKED
+    mark.write_text("the quorum has gone back")
+    assert it.starts(), "nobody could refill it"
+    assert (mark.exists(), metadata_log.of_voter(it.data).end > 0) == (True, True)
+    it.leader = leads(-1, 20, 20)
+    assert it.starts()
+    assert (mark.exists(), metadata_log.of_voter(it.data).end) == (False, 0)
+
+
+def test_a_clone_of_another_voter_is_refilled_as_this_one(it):
+    formatted.write(it.data, formatted.Identity.new(CLUSTER, NODE + 1))
+    assert not it.starts()
+    it.leader, it.cluster = leads(-1, 20, 20), "another"
+    assert not it.starts()
+    it.cluster = CLUSTER
+    assert it.starts()
+    assert (formatted.read(it.data).node, metadata_log.of_voter(it.data).end) == (NODE, 0)

@@ -6,6 +6,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from standfast.on_disk.stamp import Stamp
 from standfast.quorum.interface import ALONE, Action, Record, Sight, Unknown
 from standfast.quorum.migrating import MigratingQuorum
 from standfast.quorum.registry import EPOCH, RECORD
@@ -99,3 +100,14 @@ def test_a_restore_that_was_decided_before_the_controllers_claimed_zookeeper_fai
     with pytest.raises(Unknown):
         quorum.apply(Action("restore", "all are back"))
     assert RECORD in world.tree.nodes
+
+
+def test_a_disks_stamp_outlasts_the_takeover_and_the_way_back(world):
+    old, new = Stamp(1, (("a", 5),)), Stamp(2, (("a", 6),))
+    world.take_over()
+    world.unknown("taken over")
+    world.old.stamps.return_value = {1: old, 2: new, 3: old}
+    world.new.stamps.return_value = {2: old, 3: new}
+    assert world.quorum.stamps() == {1: old, 2: new, 3: new}
+    world.quorum.put_stamp(1, new)
+    assert world.old.put_stamp.call_args == world.new.put_stamp.call_args == ((1, new),)
