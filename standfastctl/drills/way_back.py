@@ -102,6 +102,9 @@ class Operator:
         if step == "standfastctl deploy":
             deployed = deploy(self.cluster.path)
             assert deployed.code == 0, deployed.last_words
+        elif step == "standfastctl salvage":
+            for option in ("--send=all", "--dismiss"):
+                self.say(fab(self.cluster.path, "salvage", option, seconds=LONGEST).text)
         elif step.startswith("standfastctl "):
             words = shlex.split(re.sub(r"FILE,.*", "none", step))[1:]
             done = fab(self.cluster.path, *words, *self._answers(words[0]), seconds=LONGEST)

@@ -11,6 +11,7 @@ from standfast.audit.union import FeedTotal, Total, Verdict, judge
 from standfast.feed.ledger import Ledger
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
+from standfastctl.drills.fab import fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge import checker, history, readback
 from standfastctl.drills.stream import Stream
@@ -98,7 +99,8 @@ def send(cluster: Cluster, folder: Path, name: str, records: int) -> Stream:
 
 
 def whole(cluster: Cluster, lab: Lab, stream: Stream, folder: Path) -> None:
-    """The lab as it was."""
+    """The lab as it was, without the findings of what the drill lost on purpose."""
     it = Ground(cluster, lab, stream, folder / "faults.jsonl", print)
     assert not it.heal()
     it.in_sync()
+    assert fab(cluster.path, "salvage", "--dismiss").code == 0

@@ -458,6 +458,7 @@ def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
 def test_that_was_every_row(whole: Drill) -> None:
     # The lab has no `creates` and no `size`: tests/servers/security/test_created.py raises those.
     elsewhere = {"ensemble", "unsafe-topics", "outgrown"}
+    elsewhere |= {"salvage", "truncated", "rollback", "older-disk"}  # test_older_disks.py
     if whole.cluster.metadata == "kraft":
         # One needs a race and one a bug in Kafka: a unit test has the alarm, rules.yml the rule.
         elsewhere |= {"unclean-election", "metadata-errors"}

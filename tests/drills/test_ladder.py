@@ -220,6 +220,7 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
         assert verdicts[0].stored == verdicts[0].acknowledged > 300
         assert verdicts[1].missing, "nothing was lost: this power cut cuts nothing"
         assert lost(careless, streams[1]), "the drills' own judge does not see it"
+    assert fab(cluster.path, "salvage", "--dismiss").code == 0  # a follower may have had more
     for number, host in enumerate(cluster.hosts):
         aside = connect.run(cluster, host, "ls -R /var/lib/kafka/damaged")
         assert f"{ground.stream.topic}-{number}" in aside, f"{host} leads with a damaged copy"
@@ -264,6 +265,13 @@ def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figu
     for one in ladder.figures(ground.entries, []):
         if one.worst:  # how long the sinks stood still is not asked here
             figure(one.rung.name, one.worst, one.rung.median)
+
+
+@kraft
+def test_no_healthy_disk_was_taken_for_an_older_one(ground: Ground) -> None:
+    since = f"journalctl -u kafka -u standfast-probe --since @{ground.entries[0].at // 1000}"
+    wrong = f"{since} | grep -E 'no replica on it may lead|alarm (older-disk|rollback)' || true"
+    assert "".join(ground.run(name, wrong) for name in ground.cluster.nodes) == ""
 
 
 @kraft

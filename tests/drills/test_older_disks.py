@@ -72,7 +72,6 @@ def own_load(cluster, lab, folder, overrides=None):
             for file in overrides or ():
                 everywhere(f"sed -i '/# drill$/d' {file}")
             whole(cluster, lab, stream, folder)
-            salvage(it, "--dismiss")
             fab(cluster.path, "refill", "--yes")
 
 

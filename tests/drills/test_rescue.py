@@ -89,6 +89,13 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
             missing = ledger.acknowledged - in_log(cluster, name, ledger.feed).sequences
             assert len(missing) == after - before, "another number than it had said"
             assert early.code in (0, 1), early.text
+
+            with outside():
+                lab.boot(destroyed)  # it was not, after all
+            stream.in_sync()
+            sent = fab(cluster.path, "salvage", "--send", "all")
+            assert f"{len(missing):,} records were sent again" in sent.text
+            assert not ledger.acknowledged - in_log(cluster, name, ledger.feed).sequences
         finally:
             whole(cluster, lab, stream, tmp_path)
     assert "nothing to rescue" in fab(cluster.path, "rescue").text

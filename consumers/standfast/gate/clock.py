@@ -1,6 +1,6 @@
 """Whether a broker may believe its host's clock: retention deletes by it, on every copy.
 
-The broker writes a checkpoint every five seconds while it runs, so that its file tells until when
+The broker writes a checkpoint every second while it runs, so that its file tells until when
 it ran. A right clock has advanced since then, by less than the outage that the inventory promises
 to outlast.
 """

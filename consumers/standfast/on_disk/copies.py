@@ -192,7 +192,7 @@ class Data:
         return -1, int(found[0].stem) if found else 0
 
     def high(self, partition: str) -> int:
-        """Return the copy's checkpointed high watermark (written every 5 s); 0 if there is none."""
+        """Return the copy's checkpointed high watermark (written each second); 0 if it has none."""
         return self._high.get(partition, 0)
 
     def noted(self, partition: str) -> int:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from standfast.probe.decide import Process
     from standfast.servers.local import Server
 
-EVERY = 5.0  # seconds between two notes, as between a broker's checkpoints
+EVERY = 5.0  # seconds between two notes
 ANSWER = 3.0  # seconds for the active controller's answer
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from dataclasses import replace
 
 from standfast.kraft.controllers import Controllers
+from standfast.salvage import store
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster import modes
-from standfastctl.cluster.files.layout import DATA, FIREWALL, PROGRAMS, ROLLS, SETS, STATE
+from standfastctl.cluster.files.layout import DATA, FIREWALL, KAFKA, PROGRAMS, ROLLS, SETS, STATE
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.reassignment.guards import votes
@@ -50,6 +52,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)
     with ending("remove", resume.command()):
         _refuse_a_voter(cluster, leaving)
+        _refuse_salvage(cluster, host)
         seen = movement.look()
         moves = movement.planned(seen)
         if leaving.broker_id not in seen.registry.brokers:
@@ -86,6 +89,14 @@ def _refuse_a_voter(cluster: Cluster, host: Host) -> None:
             f"remove: refused: {host.name} still votes in the running ensemble, though not in the "
             f"inventory\nnext: {modes.advice(cluster, 'move-voter')}"
         )
+
+
+def _refuse_salvage(cluster: Cluster, host: str) -> None:
+    """Exit if the host keeps records that the log lacks: nobody would ask it again."""
+    with suppress(OSError):  # it is down, and its removal says so
+        alarms = f"{KAFKA}/{store.FOLDER}/*/{store.ALARM}"
+        if kept := connect.run(cluster, host, sh(f"cat {alarms} 2>/dev/null || true")).strip():
+            connect.die(f"remove: refused: {host}: {kept}\nnext: standfastctl salvage")
 
 
 def _unregister(cluster: Cluster, host: Host) -> None:

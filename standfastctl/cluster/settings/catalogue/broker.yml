@@ -111,6 +111,12 @@ sections:
           (log.flush.interval.ms does not do this). It costs throughput; `make bench-intake` says how
           much on the disk of the machine that runs it.
         safe: {equals: 1, why: "what was acknowledged but not yet on disk is gone when the power goes on all machines at once"}
+      - name: replica.high.watermark.checkpoint.interval.ms
+        value: 1000
+        reason: >-
+          By this checkpoint the start gate tells acknowledged records from an unfinished write. With
+          Kafka's 5 s, a loss of the last five seconds would raise no alarm.
+        safe: {between: [1000, 60000], why: "after a crash a broker would not know how far its copies were acknowledged"}
       - name: offsets.topic.replication.factor
         value: "{replication}"
         reason: >-
@@ -575,8 +581,6 @@ also_checked:
     safe: {between: [1, 16], why: "without one the groups' positions would grow for ever"}
   - name: log.flush.offset.checkpoint.interval.ms
     safe: {between: [1000, 60000], why: "after a crash a broker reads again what came since; its start gate tells by it when it last ran"}
-  - name: replica.high.watermark.checkpoint.interval.ms
-    safe: {between: [1000, 60000], why: "after a crash a broker would not know how far its copies were acknowledged"}
   - name: log.index.size.max.bytes
     safe: {at_least: 1048576, why: "a full index ends its segment: thousands of open files"}
   - name: offsets.topic.segment.bytes

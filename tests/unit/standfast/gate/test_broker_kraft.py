@@ -118,7 +118,7 @@ def test_no_broker_starts_while_its_unregistration_may_still_arrive(hosts: Hosts
     def lost() -> None:
         raise TimeoutError("timed out")
 
-    hosts.kafka.before["alter_configs", "unregister"] = lost
+    hosts.kafka.before["unregister"] = lost
     assert (hosts.gate(), hosts.gate()) == (1, 0)
 
 
@@ -224,7 +224,7 @@ def test_a_disk_that_is_not_this_brokers_is_refused_untouched(
 ) -> None:
     REFUSED[why](hosts)
     before = sorted(hosts.data(1).rglob("*"))
-    assert (hosts.gate(1), hosts.kafka.asked) == (1, ["alter_configs"]), "only its stamp"
+    assert (hosts.gate(1), hosts.kafka.asked) == (1, [])
     assert why in capsys.readouterr().err
     assert sorted(hosts.data(1).rglob("*")) == before
 

@@ -36,6 +36,7 @@ class Host:
             "/brokers/topics/trades": {"partitions": {"0": [1, 2, 3]}},
             "/config/topics/trades": {"config": {}},
             "/cluster/id": {"id": "c"},
+            "/brokers/ids": {},
             STATE: {"leader": -1, "leader_epoch": 4, "isr": [1]},
         })  # fmt: skip
         self.clock = Clock()

@@ -67,6 +67,10 @@ def test_a_removed_broker_is_unregistered_once_it_has_stopped(metadata, gone, mo
     monkeypatch.setattr(remove, "_stop", lambda *_: done.append("stopped"))
     monkeypatch.setattr(Movement, "planned", lambda *_: [])
     monkeypatch.setattr(Movement, "run", lambda *_: done.append("drained"))
+    monkeypatch.setattr(connect, "run", lambda *_: "its leader lacks trades-0 offsets 1 to 4")
+    with pytest.raises(SystemExit):  # not while it keeps records for salvage
+        remove.main("kafka3", clean=False, dry=False, rate="32MB", yes=True)
+    monkeypatch.setattr(connect, "run", lambda *_: "")
     assert remove.main("kafka3", clean=False, dry=False, rate="32MB", yes=True) == 0
     assert done == ["drained", "stopped", *gone]
 
