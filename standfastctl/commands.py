@@ -203,7 +203,8 @@ def preflight(_: Context, json: bool = False, without: str = "") -> int:
     {
         "verbose": "print pyinfra's whole output",
         "allow": "consent to changes that delete records or shut out a live peer, by the names "
-        "that the refusal gives: --allow=retention:trades",
+        "that the refusal gives: --allow=retention:trades; surplus:NAME removes the ACLs and the "
+        "password of NAME that the inventory lacks",
     },
     {0: "deployed, or nothing to change", 1: "refused, declined or failed"},
 )

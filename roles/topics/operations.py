@@ -18,6 +18,7 @@ from standfastctl.cluster.files.layout import TOPICS
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.plan import consent
 from standfastctl.cluster.plan.deployed import removed
+from standfastctl.cluster.plan.left_alone import SURPLUS
 from standfastctl.connect import allow, cluster
 
 ANSWER = 120  # seconds for brokers that have just started to describe the topics
@@ -26,7 +27,7 @@ ANSWER = 120  # seconds for brokers that have just started to describe the topic
 @operation()
 def apply(tool: str, wanted: FileSet) -> Iterator[str | FunctionCommand]:
     """Create missing topics, alter settings, remove those that the inventory dropped, add
-    partitions, and give applications their rights.
+    partitions, give applications their rights, and remove the surplus ones that ALLOW names.
 
     What cannot be changed so fails with a sentence. Nobody can see which password Kafka has, so all
     passwords are set whenever the files are new.
@@ -35,11 +36,13 @@ def apply(tool: str, wanted: FileSet) -> Iterator[str | FunctionCommand]:
     here = machines[host.name].sets.get(wanted.service) if host.name in machines else None
     known = not wanted.secrets or (here and here.current == wanted.fingerprint)
     unset = [word for pair in removed(cluster(), machines) for word in ("--unset", *pair)]
-    if known and not unset and differences(host) == "[]":
+    names = [one.removeprefix(SURPLUS) for one in allow.allowed() if one.startswith(SURPLUS)]
+    surplus = [f"--surplus={name}" for name in sorted(names)]
+    if known and not unset and not surplus and differences(host) == "[]":
         host.noop("the topics are as listed")
         return
     without = [f"--without={broker}" for broker in sorted(cluster().dead_brokers)]
-    command = shlex.join([tool, "topics", TOPICS, *unset, *without])
+    command = shlex.join([tool, "topics", TOPICS, *unset, *surplus, *without])
     yield FunctionCommand(consented, (command, machines), {})
     yield f"{command} --apply"
 
@@ -54,6 +57,11 @@ def consented(state: State, host: Host, command: str, machines: consent.Machines
     if not answered:
         logger.error(f"[{host.name}] {output.stderr}")
         return False
-    if text := allow.missing(consent.of_topics(cluster(), machines, json.loads(output.stdout))):
+    changes = json.loads(output.stdout)
+    if text := allow.missing(consent.of_topics(cluster(), machines, changes)):
         logger.error(f"[{host.name}] refused, and no topic was changed:{text}")
-    return not text
+        return False
+    for change in changes:
+        if change["kind"] in ("surplus", "revoke"):
+            logger.warning(f"{change['what']}: removing that")
+    return True

@@ -136,7 +136,7 @@ Security:
   authority: The folder on the control node that holds the cluster's CAs. The first deploy creates it; keep a secret copy.
   passphrase: "A command that prints the passphrase of the CAs' keys. Default: the file `passphrase` in that folder."
   sign: A command that reads a certificate request and prints the certificate, for a CA whose key you do not hold.
-  revoked: Certificate names of applications that are denied everything, such as `feed` or `feed.2`.
+  revoked: Names of applications, or of their certificates, that are denied everything, such as `feed` or `feed.2`. A password of that name is deleted.
   native_crypto: Let the servers encrypt with the Amazon Corretto Crypto Provider, which takes less CPU than Java's own code.
 
 Application:

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import astuple, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import astuple
 
-from standfast.servers.grants import ALIKE, Grant, enforced
-from standfastctl import connect
-from standfastctl.cluster.health.finding import REVOKE, Finding
+from standfast.servers import passwords
+from standfast.servers.grants import Grant, enforced
+from standfast.topics.surplus import denied, find
+from standfastctl import connect, project
+from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.security.grants import DENIED, grants
-from standfastctl.cluster.settings.patterns import covers
+from standfastctl.cluster.plan.left_alone import SURPLUS
+from standfastctl.cluster.security.grants import grants
 from standfastctl.verify.strangers import ANSWER
 
 Rules = Mapping[str, list[Grant] | OSError]  # by host
@@ -22,16 +24,16 @@ def ask(cluster: Cluster) -> Rules:
     return connect.each(hosts, lambda name: enforced(cluster.brokers[name], ANSWER))
 
 
-def findings(cluster: Cluster, host: str, rules: Rules) -> list[Finding]:
-    """Return the ACLs that a broker lacks, of the inventory's and of any other broker's, and those
-    of a dropped `creates` that reach a topic of the inventory.
+def findings(cluster: Cluster, host: str, rules: Rules, users: Sequence[str] = ()) -> list[Finding]:
+    """Return the ACLs that a broker lacks, of the inventory's and of any other broker's, and what
+    it allows beyond the inventory. `users` are those of whom it has a password.
     """
     if isinstance(mine := rules[host], OSError):
         return [Finding(host, "its ACLs", f"no answer: {mine}", "journalctl -u kafka.service")]
     others = {one for of in rules.values() if isinstance(of, list) for one in of}
     wanted = {Grant(*astuple(one)) for one in grants(cluster)}
     restart = "a broker missed a change: restart each, one at a time"
-    return _left_over(cluster, mine) + [
+    return _surplus(cluster, mine, users) + [
         Finding(
             f"{one.principal}: {one.operation} on {one.kind} {one.name}",
             "enforced",
@@ -42,18 +44,23 @@ def findings(cluster: Cluster, host: str, rules: Rules) -> list[Finding]:
     ]
 
 
-def _left_over(cluster: Cluster, rules: list[Grant]) -> list[Finding]:
-    denied = {one.principal for one in rules if one.operation == DENIED}
+def ask_users(cluster: Cluster, host: str) -> list[str]:
+    """Ask a broker who has a password. Raises OSError."""
+    return passwords.there([cluster.brokers[host]], ANSWER)
+
+
+def _surplus(cluster: Cluster, mine: list[Grant], users: Sequence[str]) -> list[Finding]:
+    """Return the ACLs and passwords that a broker has and the inventory lacks. One deploy removes
+    them all. A denial counts if it shuts out an application of the inventory.
+    """
+    wanted = [Grant(*astuple(one)) for one in grants(cluster)]
+    extra = find(wanted, mine, cluster.password_files, users)
+    names = ",".join(sorted({SURPLUS + one.name for one in extra if not one.revoked}))
+    deploy = project.command("deploy", *([f"--allow={names}"] if names else []))
+    look = f"if the inventory is up to date, remove them: {deploy}"
+    shut = denied(set(mine) - set(wanted)) & {(one.principal, one.kind) for one in wanted}
+    undo = "put its name back under security.revoked, or undo the denial: kafka-acls.sh --remove"
     return [
-        Finding(
-            f"{one.principal}: delete on topic {one.name}",
-            "no such ACL",
-            f"it may delete the records of {topic}",
-            REVOKE,
-        )
-        for one in rules
-        if (one.kind, one.operation) == ("topic", "delete") and one.principal not in denied
-        if replace(one, operation="create") in rules
-        for topic in cluster.topics
-        if covers(one.name.replace(ALIKE, "*"), topic)
+        *(Finding(one.name, "only the inventory's rights", one.change.what, look) for one in extra),
+        *(Finding(who, "its rights", f"every {kind} denied", undo) for who, kind in sorted(shut)),
     ]

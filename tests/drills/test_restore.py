@@ -128,3 +128,4 @@ def test_a_key_that_is_revoked_after_a_restore_writes_through_no_broker(
     for host in cluster.hosts:
         alone = clients.producer({"acks": "all"}, [cluster.brokers[host]])
         assert sent(cluster, "trades", by=alone) == "TOPIC_AUTHORIZATION_FAILED"
+    went_well(fab(cluster.path, "deploy", "--allow=surplus:billing.2"))  # or later verifies fail

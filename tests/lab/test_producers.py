@@ -8,10 +8,8 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.files.layout import IDENTITIES, SPOOLS, STANDFAST
-from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import RELAY_UNIT
 from standfastctl.cluster.roll.commands import sh
-from standfastctl.cluster.security.grants import grants
 from standfastctl.drills.fab import fab
 from standfastctl.drills.hosts import unit
 from standfastctl.drills.wait import LONG, wait_until
@@ -95,9 +93,7 @@ def test_records_that_wait_are_sent_after_the_removal_of_their_topic(cluster, tm
     finally:
         routes("delete")
     acknowledged(cluster, receipt, LETTERS)
-    # A deploy removes no ACL, and `verify` in later tests would name these.
-    (who,) = {one.principal for one in set(grants(load(both))) - set(grants(cluster))}
-    tool = 'kafka-acls.sh --bootstrap-server "$KAFKA" --command-config "$KAFKA_CLIENT" --remove'
-    rights = "--operation Write --operation Describe --operation DescribeConfigs"
-    remove = f"{tool} --force --allow-principal {who} {rights} --topic {LETTERS}"
-    connect.run(cluster, "kafka1", f"bash -lc {shlex.quote(remove)}", LONG)
+    allow = f"--allow=surplus:{APP}"
+    assert allow in fab(cluster.path, "verify", "-k", "access_rules").text
+    succeeds(cluster.path, "deploy", allow)
+    succeeds(cluster.path, "verify", "-k", "access_rules")

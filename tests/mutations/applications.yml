@@ -20,6 +20,9 @@ standfastctl/cluster/security/grants.py:
     - why: An observer could join a group, and commit for it.
       text: '"group", group, "describe"'
       becomes: '"group", group, "read"'
+    - why: A revoked application's open sessions would go on, if it had a password.
+      text: APPLICATIONS), name)
+      becomes: APPLICATIONS),)
 consumers/standfast/servers/created.py:
   tests: [cluster/security/test_applications]
   without:
@@ -56,6 +59,21 @@ consumers/standfast/on_disk/copies.py:
 standfastctl/verify/enforced.py:
   tests: [verify/test_enforced]
   without:
-    - why: An application would keep its right to purge a topic that the inventory took over.
-      text: '_left_over(cluster, mine) + '
+    - why: An application would keep a right that the inventory took from it, unnoticed.
+      text: '_surplus(cluster, mine, users) + '
       becomes: ''
+consumers/standfast/topics/surplus.py:
+  tests: [verify/test_enforced]
+  without:
+    - why: An outdated inventory could undo a revocation.
+      text: 'not one.operation.startswith(NOT) and '
+      becomes: ''
+consumers/standfast/topics/rights.py:
+  tests: [verify/test_enforced]
+  without:
+    - why: An outdated inventory would shut applications out, and strand the records of a relay.
+      text: if one.revoked or one.name in desired.surplus
+      becomes: if True
+    - why: A revoked application would keep its password.
+      text: one.revoked or one.name
+      becomes: one.name

@@ -48,12 +48,12 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield small
 
 
-def converge(cluster: Cluster, folder: Path, *unset: tuple[str, str]) -> None:
+def converge(cluster: Cluster, folder: Path, *unset: tuple[str, str], **more: object) -> None:
     """Check, apply and check again, as a deploy does."""
     sets = file_sets(cluster, cluster.hosts["kafka1"], ARTIFACTS)
     for name, text in next(s for s in sets if s.service == "topics").files.items():
         (folder / name).write_text(text)
-    asked = {"config": folder / "topics.toml", "deadline": 60, "unset": unset}
+    asked = {"config": folder / "topics.toml", "deadline": 60, "unset": unset, **more}
     codes = [topics.run(argparse.Namespace(**asked, check=check)) for check in (True, False, True)]
     assert codes == [2, 0, 0]
 
@@ -69,6 +69,16 @@ def test_topics_and_rights_are_made_changed_and_read_back(cluster: Cluster, tmp_
         (grown, [("trades", "segment.bytes")]),
     ):
         converge(replace(cluster, topics={**cluster.topics, "trades": trades}), tmp_path, *unset)
+    less = replace(
+        cluster,
+        applications={},
+        security=replace(cluster.security, revoked=("old",)),
+        topics={**cluster.topics, "trades": grown},
+    )
+    assert enforced.findings(less, "kafka1", enforced.ask(less))
+    converge(less, tmp_path, surplus=["billing"])
+    users = enforced.ask_users(less, "kafka1")
+    assert (users, enforced.findings(less, "kafka1", enforced.ask(less))) == ([], [])
 
 
 def test_only_the_broker_answers_an_application_and_neither_a_stranger(

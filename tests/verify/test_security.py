@@ -153,4 +153,9 @@ def rules() -> enforced.Rules:
 
 def test_every_broker_enforces_the_access_rules(rules: enforced.Rules, enforcer: str) -> None:
     """enforces the access rules"""
-    hold(enforced.findings(connect.cluster(), enforcer, rules))
+    cluster, answers = connect.cluster(), isinstance(rules[enforcer], list)
+    try:
+        users = enforced.ask_users(cluster, enforcer) if answers else []
+    except OSError as error:
+        unasked(enforcer, error)
+    hold(enforced.findings(cluster, enforcer, rules, users))

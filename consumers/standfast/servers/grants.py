@@ -1,5 +1,5 @@
-"""Reads and creates Kafka's ACLs: what applications may do with topics and groups. Kafka denies
-whatever no ACL allows.
+"""Reads, creates and deletes Kafka's ACLs: what applications may do with topics and groups. Kafka
+denies whatever no ACL allows.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from standfast.protocol.answer import Answer, complain
 from standfast.servers.questions import kafka_answer
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from confluent_kafka.admin import AdminClient
 
@@ -37,6 +37,10 @@ def there(admin: AdminClient, seconds: float) -> list[Grant]:
     """Return every ACL, sorted. Raises KafkaException, also on a cluster without TLS, which keeps
     no ACLs.
     """
+    return sorted(map(_read, _bindings(admin, seconds)))
+
+
+def _bindings(admin: AdminClient, seconds: float) -> list[Any]:
     from confluent_kafka.admin import (
         AclBindingFilter,
         AclOperation,
@@ -50,7 +54,7 @@ def there(admin: AdminClient, seconds: float) -> list[Grant]:
         ResourceType.ANY, anyone, ResourcePatternType.ANY, anyone, anyone,
         AclOperation.ANY, AclPermissionType.ANY,
     )  # fmt: skip
-    return sorted(map(_read, admin.describe_acls(every, request_timeout=seconds).result(seconds)))
+    return list(admin.describe_acls(every, request_timeout=seconds).result(seconds))
 
 
 def enforced(broker: str, seconds: float) -> list[Grant]:
@@ -97,6 +101,23 @@ def give(admin: AdminClient, grants: Iterable[Grant], seconds: float) -> None:
     ]  # fmt: skip
     for future in admin.create_acls(bindings, request_timeout=seconds).values():
         future.result(seconds)
+
+
+def remove(admin: AdminClient, grants: Collection[Grant], seconds: float) -> None:
+    """Delete exactly these ACLs, waiting `seconds` for each. Raises KafkaException."""
+    from confluent_kafka.admin import AclBindingFilter
+
+    filters = [
+        AclBindingFilter(
+            one.restype, one.name, one.resource_pattern_type, one.principal, one.host,
+            one.operation, one.permission_type,
+        )
+        for one in _bindings(admin, seconds)
+        if _read(one) in grants
+    ]  # fmt: skip
+    if filters:  # librdkafka refuses an empty list
+        for future in admin.delete_acls(filters, request_timeout=seconds).values():
+            future.result(seconds)
 
 
 def _read(found: Any) -> Grant:

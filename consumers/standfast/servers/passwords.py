@@ -51,3 +51,18 @@ def give(admin: AdminClient, passwords: Mapping[str, str], seconds: float) -> No
     ]
     for future in admin.alter_user_scram_credentials(asked, request_timeout=seconds).values():
         future.result(seconds)
+
+
+def remove(admin: AdminClient, name: str, seconds: float) -> None:
+    """Delete a user's password, of either SCRAM mechanism. Raises KafkaException."""
+    from confluent_kafka import KafkaError, KafkaException
+    from confluent_kafka.admin import ScramMechanism, UserScramCredentialDeletion
+
+    for how in (ScramMechanism.SCRAM_SHA_512, ScramMechanism.SCRAM_SHA_256):
+        deletion = UserScramCredentialDeletion(name, how)  # one a request: Kafka takes no more
+        answers = admin.alter_user_scram_credentials([deletion], request_timeout=seconds)
+        try:
+            answers[name].result(seconds)
+        except KafkaException as error:
+            if error.args[0].code() != KafkaError.RESOURCE_NOT_FOUND:
+                raise

@@ -88,12 +88,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--without", type=int, action="append", default=[], metavar="BROKER",
         help="do not wait for the replicas on the broker with this id; may be repeated",
     )  # fmt: skip
+    parser.add_argument(
+        "--surplus", action="append", default=[], metavar="NAME",
+        help="remove the ACLs and the password of NAME that the file lacks; may be repeated",
+    )  # fmt: skip
 
 
 def run(args: argparse.Namespace) -> int:
     """Return 0, or 2 if --check finds differences. Raises Failure: refused, or no answer."""
     desired = unsetting(read(args.config), getattr(args, "unset", ()))
     desired = replace(desired, without=(*desired.without, *getattr(args, "without", ())))
+    desired = replace(desired, surplus=(*desired.surplus, *getattr(args, "surplus", ())))
     admin = clients.admin(desired.bootstrap)
     size = sum(topic.partitions for topic in desired.topics) + len(desired.grants)
     end = time.monotonic() + args.deadline + EACH * size
@@ -121,6 +126,7 @@ def run(args: argparse.Namespace) -> int:
         settle(admin, desired, changes, end)
     if denied:
         rights.give(admin, desired, end)
+        rights.remove(admin, desired, end)
     done = answer(lambda: repaired(admin, desired, weak, end), end) if weak else []
     for name in sorted({change.topic for change in weak if change not in done}):
         print(

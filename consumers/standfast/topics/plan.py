@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 CREATE, PARTITIONS, SETTING, REFUSED = "create", "partitions", "setting", "refused"
 GRANT, QUOTA, PASSWORD = "grant", "quota", "password"
 UNSET, BROKER, ADOPT = "unset", "broker", "adopt"
+SURPLUS, REVOKE = "surplus", "revoke"
 AROUND_NAME = re.compile(r"^User:(CN=)?|[.,].*")  # in a principal: User:CN=billing.2,OU=…
 # Why a difference is refused, and what to do instead.
 FEWER = ("partitions cannot be taken away", "state what it has, or make a new topic")
@@ -52,7 +53,8 @@ class Desired:
     each broker they get, and which show a password. `owner` is the brokers' subject, who alone may
     change the top of the tree at the voters `zookeeper`; "" where everybody may. `created` is the
     rule for the applications' own topics; `racks`, by broker id, place their new replicas.
-    `without` are the brokers that are down for days.
+    `without` are the brokers that are down for days. `surplus` names those who lose the ACLs and
+    the password that the file lacks.
     """
 
     bootstrap: tuple[str, ...]
@@ -66,6 +68,7 @@ class Desired:
     created: Created = field(default_factory=Created)
     racks: Mapping[int, str] = field(default_factory=dict)
     without: tuple[int, ...] = ()
+    surplus: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -83,7 +86,8 @@ class Change:
 
     `kind`: create, partitions, setting, unset, refused (it cannot be altered), grant, quota,
     password, repair (of an application's own topic), adopt (topics that a new grant hands to an
-    application), or broker (one that holds replicas and is not listed; nothing is done about it).
+    application), broker (one that holds replicas and is not listed; nothing is done about it),
+    surplus (an ACL or a password that is not listed), or revoke (the same, of a revoked name).
     `topic`: for a grant a topic or a group; for a quota or a password, who has it; a broker's id.
     `what` names what differs, in `partition`, or in the whole topic where that is None.
     `why` says why it matters, `instead` what to do; both may be "".
@@ -116,6 +120,8 @@ class Change:
             return f"broker {self.topic} is not listed, and holds {self.found} replicas"
         if self.kind == ADOPT:
             return f"{self.topic} covers topics that exist already: {self.found}"
+        if self.kind in (SURPLUS, REVOKE):
+            return f"{self.what}: to be removed"
         if self.kind == PASSWORD:
             return f"{self.topic} has no password yet"
         if self.kind == QUOTA:

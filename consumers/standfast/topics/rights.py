@@ -13,6 +13,7 @@ from standfast.errors import Failure
 from standfast.servers import grants, passwords, quotas, registered
 from standfast.servers.ask_kafka import words
 from standfast.supervision import turns
+from standfast.topics import surplus
 from standfast.topics.again import PAUSE, Unavailable, answer
 from standfast.topics.plan import Change, Desired, adopted, not_allowed, not_known, not_limited
 
@@ -38,12 +39,9 @@ def differences(admin: AdminClient, desired: Desired, topics: Iterable[str]) -> 
     allowed, limited = _there(admin, desired)
     found = [*not_allowed(desired.grants, allowed), *not_limited(desired.quotas, limited)]
     found += adopted(desired.grants, allowed, topics)
-    if desired.passwords:
-        try:
-            found += not_known(desired.passwords, passwords.there(desired.bootstrap, PATIENCE))
-        except OSError as error:
-            raise Unavailable("kafka", f"who has a password cannot be read ({error})") from error
-    return found
+    users = _users(desired)
+    found += not_known(desired.passwords, users)
+    return found + [one.change for one in _unwanted(desired, allowed, users)]
 
 
 def give(admin: AdminClient, desired: Desired, end: float) -> None:
@@ -64,6 +62,28 @@ def give(admin: AdminClient, desired: Desired, end: float) -> None:
             if final or time.monotonic() > end:
                 who = (denied[0] if denied else free[0]).principal
                 raise Failure(who, f"cannot be given its rights: {words(error)}") from error
+        time.sleep(PAUSE)
+
+
+def remove(admin: AdminClient, desired: Desired, end: float) -> None:
+    """Delete the unlisted ACLs and passwords of revoked names and of `desired.surplus`. Retries
+    until `end` (monotonic), then raises Failure.
+    """
+
+    def look() -> list[surplus.Surplus]:
+        return _unwanted(desired, _there(admin, desired)[0], _users(desired))
+
+    why = ""
+    while left := answer(look, end):
+        if why and time.monotonic() > end:
+            raise Failure(left[0].change.what, f"that cannot be removed: {why}; deploy again")
+        why = "Kafka still lists it"
+        try:
+            grants.remove(admin, [one.grant for one in left if one.grant][:AT_ONCE], PATIENCE)
+            for one in (one for one in left if one.grant is None):
+                passwords.remove(admin, one.principal.removeprefix(quotas.USER), PATIENCE)
+        except (KafkaException, TimeoutError) as error:
+            why = words(error)
         time.sleep(PAUSE)
 
 
@@ -107,3 +127,17 @@ def _there(admin: AdminClient, desired: Desired) -> tuple[list[Grant], list[Quot
         return grants.there(admin, PATIENCE), quotas.there(desired.bootstrap, PATIENCE)
     except (KafkaException, OSError) as error:
         raise Unavailable("kafka", f"what is allowed cannot be read ({words(error)})") from error
+
+
+def _users(desired: Desired) -> list[str]:
+    """Return who has a password, if that can matter. Raises Unavailable."""
+    removes = desired.grants and (desired.surplus or surplus.denied(desired.grants))
+    try:
+        return passwords.there(desired.bootstrap, PATIENCE) if desired.passwords or removes else []
+    except OSError as error:
+        raise Unavailable("kafka", f"who has a password cannot be read ({error})") from error
+
+
+def _unwanted(desired: Desired, allowed: list[Grant], users: list[str]) -> list[surplus.Surplus]:
+    found = surplus.find(desired.grants, allowed, desired.passwords, users)
+    return [one for one in found if one.revoked or one.name in desired.surplus]

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 DEPLOY = "standfastctl deploy"  # the remedy of many findings
-REVOKE = "kafka-acls.sh --remove; standfastctl plan lists all ACLs that are left over"
 
 
 @dataclass(frozen=True)

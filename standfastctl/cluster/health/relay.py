@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from standfastctl.cluster.files.layout import SPOOLS, STANDFAST
-from standfastctl.cluster.health.finding import DEPLOY, REVOKE, Finding
+from standfastctl.cluster.health.finding import DEPLOY, Finding
 from standfastctl.cluster.model import RELAY_UNIT, Producer
 from standfastctl.cluster.observed.producer import ProducerSeen
 from standfastctl.cluster.observed.snapshot import Answer
@@ -86,4 +86,5 @@ def rights(producer: Producer, tls: bool, answer: Answer) -> Iterator[Finding]:
     for topic, operations in granted.items() if tls else ():
         needed = {"WRITE", "DESCRIBE", "DESCRIBE_CONFIGS"} if topic in producer.topics else set()
         if more := ", ".join(sorted(set(operations) - needed)):
-            yield Finding(f"topic {topic}", "only the inventory's rights", f"also {more}", REVOKE)
+            look = "once its spool of this topic is empty: standfastctl plan names the deploy"
+            yield Finding(f"topic {topic}", "only the inventory's rights", f"also {more}", look)

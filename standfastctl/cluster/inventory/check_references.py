@@ -250,7 +250,7 @@ def _revoked(d: Draft) -> None:
         place = f"security.revoked[{index}]"
         if own and own.password_file:
             what = f"{name} has no certificate; put another password into {own.password_file}"
-            d.problem(place, what)
+            d.problem(place, f"{what}, or delete or rename its entry to shut that name out")
         elif not UNIT_NAME.fullmatch(base) or (base in RESERVED and base != FEED):
             d.problem(place, f"{name} is no application's name")
         elif dot and name not in takewhile(revoked.__contains__, successors):

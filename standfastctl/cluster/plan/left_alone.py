@@ -2,19 +2,35 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import astuple
 
 from standfastctl.cluster.health.servers import strangers
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.plan.deployed import Topics
 from standfastctl.cluster.security.grants import DENIED, grants
 from standfastctl.cluster.security.quotas import quotas
 from standfastctl.cluster.settings.created import created
 
+SURPLUS = "surplus:"  # in ALLOW, before a name: remove its ACLs and password that no entry has
+
 
 def notes(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return a sentence for each such broker, topic, consumer, ACL, quota and password."""
+    """Return a sentence for each such broker, topic, consumer, denial and quota."""
     return [*_strangers(cluster, seen), *_left_over(cluster, seen), *_undeclared(cluster, seen)]
+
+
+def surplus(changes: Topics, allowed: Collection[str]) -> tuple[Topics, list[str]]:
+    """Return the `changes` that a deploy with this ALLOW makes, and a note on each surplus ACL and
+    password that it leaves.
+    """
+    left = [c for c in changes if c["kind"] == "surplus" and SURPLUS + c["topic"] not in allowed]
+    return [change for change in changes if change not in left], [
+        f"{change['what']}, and no entry says so: verify fails until "
+        f"standfastctl deploy --allow={SURPLUS}{change['topic']} removes that"
+        for change in left
+    ]
 
 
 def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
@@ -44,8 +60,8 @@ def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 
 def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
-    """Return notes on the ACLs, quotas and passwords that no inventory entry asks for. Revoked
-    names are skipped: they are denied everything anyway.
+    """Return notes on the denials and quotas that no inventory entry asks for. Revoked names are
+    skipped: they are denied everything anyway.
     """
     wanted = grants(cluster)
     allowed = {astuple(grant) for grant in wanted}
@@ -54,16 +70,12 @@ def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
     found = [
         (f"{who} may {operation} the {kind} {name}", "kafka-acls.sh --remove")
         for who, kind, name, operation in sorted(seen.topics.grants - allowed)
-        if who not in denied
+        if who not in denied and operation.startswith("not ")
     ]
     found += [
         (f"{who} has a quota, {what} {most}", "kafka-configs.sh --delete-config")
         for (who, what), most in sorted(seen.topics.quotas.items())
         if (who, what) not in limited and who not in denied
-    ]
-    found += [
-        (f"{who} has a password", "kafka-configs.sh --delete-config")
-        for who in sorted(seen.topics.passwords - cluster.password_files.keys())
     ]
     return [
         f"{what}, and no entry says so: it is left alone; {tool} takes it away"

@@ -103,7 +103,8 @@ def plan(
         for name, what in removed(cluster, seen.machines)
         if (of := seen.topics.topics.get(name)) and what in of.own
     ]
-    topics = [*topics, *unset]
+    topics, surplus = left_alone.surplus([*topics, *unset], allowed)
+    removes = {left_alone.SURPLUS + c["topic"] for c in topics if c["kind"] == "surplus"}
     risky = consent.needed(cluster, sets, seen.machines, topics)
     others = (*mismatches(cluster, every.machines), *revoking_nobody(cluster, seen.machines))
     refused = (
@@ -127,7 +128,7 @@ def plan(
             ),
             *_grants(topics),
         ),
-        allow=tuple(one.allow for one in risky),
+        allow=(*(one.allow for one in risky), *sorted(removes)),
         steps=(*rolled, *metadata_version.raising(cluster, seen)),
         refused=refused,
         notes=(
@@ -136,6 +137,7 @@ def plan(
                 for r in risky
                 if r.allow in allowed
             ),
+            *surplus,
             *left_alone.notes(cluster, seen),
             *_upgrade(seen, rolled),
             *metadata_version.stands(cluster, seen),
@@ -224,6 +226,8 @@ def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
     if change["kind"] == "repair":
         why = "An application created the topic so, and one failure could lose or stop its writes."
         return Change(f"{topic}: {what}: {old} -> {new}", why, setting=what, old=old, new=new)
+    if change["kind"] in ("surplus", "revoke"):
+        return Change(f"{what}: that is removed")
     if change["kind"] == "password":
         return Change(f"{topic}: its password is set")
     if change["kind"] == "quota":

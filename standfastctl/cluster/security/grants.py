@@ -42,10 +42,13 @@ def grants(cluster: Cluster) -> list[Grant]:
 
 
 def _denied(cluster: str, security: Security) -> Iterator[Grant]:
-    """Yield the denials for revoked names, which overrule every grant."""
+    """Yield the denials for revoked names, which overrule every grant. The inventory no longer says
+    whether an application had a certificate or a password, so both logins are denied.
+    """
     for name in security.revoked:
-        for kind in ("topic", "group", "transactional_id"):
-            yield Grant(f"User:{subject(cluster, name, APPLICATIONS)}", kind, "*", DENIED)
+        logins = (subject(cluster, name, APPLICATIONS), name)
+        for who, kind in product(logins, ("topic", "group", "transactional_id")):
+            yield Grant(f"User:{who}", kind, "*", DENIED)
 
 
 def _all(cluster: Cluster) -> Iterator[Grant]:

@@ -66,7 +66,7 @@ def _withdraw_key(folder: Path) -> None:
         (folder / OWN).unlink()
         print(
             f"standfast: {folder.name} has a password now, so its key was deleted from {folder}. "
-            "Copies of the key work until you list its certificate's name under security.revoked",
+            "Copies of the key keep their ACLs until you remove those: standfastctl plan says how",
             file=sys.stderr,
         )
 

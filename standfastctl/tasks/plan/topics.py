@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from standfast.servers.grants import Grant
 from standfast.servers.quotas import Quota
-from standfast.topics import plan, repair
+from standfast.topics import plan, repair, surplus
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.observed.seen import TopicsSeen
 
@@ -16,7 +16,7 @@ def differences(
 ) -> list[plan.Change]:
     """Return the changes that the topics and the applications' ACLs, quotas and passwords need.
     `sets` must include a broker's. With `brokers`, unlisted brokers that hold replicas count too,
-    and so do the topics that a new grant hands to an application.
+    and so do the topics that a new grant hands to an application, and surplus ACLs and passwords.
     """
     listed = next(s.files["topics.toml"] for s in sets if s.service == "topics")
     actual = {
@@ -30,5 +30,7 @@ def differences(
     unknown = plan.not_known(wanted.passwords, seen.passwords)
     strays = plan.unlisted_brokers(wanted, actual) if brokers else []
     strays += plan.adopted(wanted.grants, allowed, actual) if brokers else []
+    extra = surplus.find(wanted.grants, allowed, wanted.passwords, seen.passwords)
+    strays += [one.change for one in extra] if brokers else []
     changes = [*plan.differences(wanted, actual), *repair.differences(wanted, actual)]
     return [*changes, *denied, *limited, *unknown, *strays]

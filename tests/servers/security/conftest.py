@@ -87,12 +87,13 @@ def registered(cluster: Cluster) -> object:
     return questions.kafka_metadata(cluster.bootstrap, 5).brokers
 
 
-def converge(cluster: Cluster, folder: Path) -> None:
+def converge(cluster: Cluster, folder: Path, *surplus: str) -> None:
     """Make the topics, and allow what the inventory says, as a deploy does it."""
     sets = file_sets(cluster, next(iter(cluster.hosts.values())), ARTIFACTS)
     for name, text in next(s for s in sets if s.service == "topics").files.items():
         (folder / name).write_text(text)
     arguments = argparse.Namespace(config=folder / "topics.toml", check=False, deadline=60)
+    arguments.surplus = surplus
     assert topics.run(arguments) == 0
     assert topics.run(argparse.Namespace(**{**vars(arguments), "check": True})) == 0
 

@@ -1,11 +1,13 @@
-"""One broker that missed a revocation fails the verification."""
+"""A broker that missed a revocation, or allows more than the inventory, fails the verification."""
 
 from __future__ import annotations
 
 from dataclasses import astuple, replace
 
 from standfast.servers.grants import Grant
-from standfastctl.cluster.model import Security
+from standfast.topics import rights
+from standfast.topics.plan import Desired
+from standfastctl.cluster.model import Application, Security
 from standfastctl.cluster.security.grants import grants
 from standfastctl.verify.enforced import findings
 from tests.unit.verify_base import lab
@@ -16,16 +18,60 @@ def test_each_broker_is_judged_by_its_own_cache(tmp_path):
     every = [Grant(*astuple(one)) for one in grants(cluster)]
     stale = [one for one in every if one.operation != "not all"]
     rules = {"kafka1": every, "kafka2": stale, "kafka3": OSError("refused")}
-    assert [len(findings(cluster, name, rules)) for name in rules] == [0, 3, 1]
+    assert [len(findings(cluster, name, rules)) for name in rules] == [0, 6, 1]
 
 
-def test_a_dropped_creates_may_not_reach_a_topic_of_the_inventory(tmp_path):
-    cluster = replace(lab(), security=Security(tmp_path))
-    every = [Grant(*astuple(one)) for one in grants(cluster)]
+def rules_of(cluster):
+    return [Grant(*astuple(one)) for one in grants(cluster)]
 
-    def found(prefix):
-        left = [Grant("User:old", "topic", f"{prefix}…", what) for what in ("create", "delete")]
-        return [one.found for one in findings(cluster, "kafka1", {"kafka1": every + left})]
 
-    assert found("trades.") == ["it may delete the records of trades.dead-letter"]
-    assert found("counts-") == []
+def found(cluster, rules, users=()):
+    return findings(cluster, "kafka1", {"kafka1": rules}, users)
+
+
+def with_billing(folder, *revoked, **entry):
+    own = {"billing": Application("billing", **entry)} if entry else {}
+    return replace(lab(), security=Security(folder, revoked=revoked), applications=own)
+
+
+def test_every_surplus_acl_and_password_is_reported_with_one_command(tmp_path):
+    before = with_billing(tmp_path, reads=("trades", "payroll"), creates=("own-*",))
+    after = with_billing(tmp_path, reads=("trades",), creates=("own-*",))
+    assert found(before, rules_of(before)) == []
+    by_hand = [
+        Grant("User:CN=Jo Doe,O=x from 10.0.0.1", "broker", "kafka-cluster", "alter"),
+        Grant("User:* from 10.0.0.1", "topic", "*", "read"),
+    ]
+    all_of = found(after, rules_of(before) + by_hand, ["gone"])
+    assert [one.found.partition(" may ")[2] or one.found for one in all_of] == [
+        "read the topic *",
+        "alter the broker kafka-cluster",
+        "describe_configs the topic payroll",
+        "read the topic payroll",
+        "gone has a password",
+    ]
+    (look,) = {one.look for one in all_of}
+    assert look.endswith(" --allow=surplus:Jo_Doe,surplus:_,surplus:billing,surplus:gone")
+
+
+def test_what_a_denial_overrules_is_no_surplus_and_neither_is_a_denial(tmp_path):
+    revoked = with_billing(tmp_path, "billing")
+    rules = rules_of(with_billing(tmp_path, reads=("trades",))) + rules_of(revoked)
+    rules.append(Grant("User:x", "topic", "trades", "not write"))
+    assert found(revoked, rules) == found(with_billing(tmp_path), rules) == []
+    again = found(with_billing(tmp_path, reads=("trades",)), rules)
+    assert [one.found for one in again] == ["every group denied", "every topic denied"]
+
+
+def test_a_deploy_removes_only_what_is_revoked_or_named(tmp_path):
+    wanted = tuple(rules_of(with_billing(tmp_path, "old")))
+    there = [Grant(f"User:{who}", "broker", "kafka-cluster", "alter") for who in ("a", "b", "old")]
+
+    def removed(*names):
+        desired = Desired((), (), (), wanted, passwords=("a",), surplus=names)
+        return [
+            (one.name, bool(one.grant)) for one in rights._unwanted(desired, there, ["a", "old"])
+        ]
+
+    assert removed() == [("old", True), ("old", False)]
+    assert removed("a") == [("a", True), *removed()]

@@ -360,12 +360,18 @@ def test_a_registered_broker_that_the_inventory_does_not_have_is_said_and_not_re
 # --- secrets ---
 
 
-def test_what_is_allowed_and_stands_nowhere_is_said_and_left_alone() -> None:
-    here = seen()
-    stray = ("User:CN=x,O=lab", "topic", "trades", "write")
-    found = planned(replace(here, topics=replace(here.topics, grants=frozenset({stray}))))
+def test_a_surplus_acl_or_password_is_said_and_removed_only_with_consent() -> None:
+    (cluster, sets), here = lab_with(), seen()
+    stray = frozenset({("User:CN=x,O=lab", "topic", "trades", "write")})
+    here = replace(here, topics=replace(here.topics, grants=stray, passwords=frozenset({"gone"})))
+    changes = [one for one in topics(sets, here) if one["kind"] != "create"]
+    found = plan(cluster, sets, here, changes)
     assert found.code == 0
     assert found.notes[0].startswith("User:CN=x,O=lab may write the topic trades, and no entry")
+    assert "standfastctl deploy --allow=surplus:gone " in found.notes[1]
+    found = plan(cluster, sets, here, changes, ["surplus:gone"])
+    assert [change.what for change in found.topics] == ["gone has a password: that is removed"]
+    assert following(found).endswith(" --allow=surplus:gone")
 
 
 def test_what_a_revoked_application_was_allowed_is_nothing_to_take_away(tmp_path: Path) -> None:
@@ -377,7 +383,7 @@ def test_what_a_revoked_application_was_allowed_is_nothing_to_take_away(tmp_path
     quotas = {(who, "producer_byte_rate"): 10 for who in (feed, rest)}
     topics = TopicsSeen(grants=frozenset(there), quotas=quotas)
     notes = plan(cluster, sets, replace(seen(), topics=topics), []).notes
-    assert [note.partition(" ")[0] for note in notes] == [rest, rest]
+    assert [note.partition(" ")[0] for note in notes] == [rest]
 
 
 def test_a_quota_is_a_deploys_and_one_that_stands_nowhere_is_said_and_left_alone() -> None:
@@ -392,13 +398,10 @@ def test_a_quota_is_a_deploys_and_one_that_stands_nowhere_is_said_and_left_alone
     assert found.notes[0].startswith(f"{who} has a quota, consumer_byte_rate 5, and no entry")
 
 
-def test_a_password_that_is_missing_is_a_deploys_and_one_too_many_is_said() -> None:
+def test_a_password_that_is_missing_is_a_deploys() -> None:
     changes = [asdict(change) for change in topicplan.not_known(["old", "new"], ["old"])]
-    stray = replace(seen().topics, passwords=frozenset({"gone"}))
-    cluster, sets = lab_with()
-    found = plan(cluster, sets, replace(seen(), topics=stray), changes)
+    found = plan(*lab_with(), seen(), changes)
     assert [change.what for change in found.topics] == ["new: its password is set"]
-    assert found.notes[0].startswith("gone has a password, and no entry says so")
 
 
 def test_an_identity_that_has_to_be_made_anew_is_a_deploys(tmp_path: Path) -> None:

@@ -222,3 +222,9 @@ def test_a_restore_needs_that_consent_too(cluster: Cluster) -> None:
 
     assert needed() == ["adopt:counts-*"]
     assert needed(text(cluster, "topics")) == []
+
+
+def test_a_revoked_name_is_denied_as_a_certificate_and_as_a_user(tmp_path):
+    cluster = loaded(tmp_path, "security: {authority: authority, revoked: [old]}")
+    denied = {one.principal for one in grants(cluster) if one.operation == "not all"}
+    assert denied == {"User:old", "User:CN=old,OU=applications,O=test"}

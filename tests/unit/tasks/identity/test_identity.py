@@ -185,7 +185,7 @@ def test_an_application_that_moves_to_a_password_is_not_handed_a_key(cluster, ca
     left = contents(handout.write(cluster, "old", renew=renewal))
     assert left.keys() == {SERVERS, TRUSTSTORE, PASSWORD, *FILES}
     assert b"PRIVATE KEY" not in b"".join(left.values())
-    assert "security.revoked" in capsys.readouterr().err
+    assert "keep their ACLs" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("password", ["a\\:b", "x" * 600])
