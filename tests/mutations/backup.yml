@@ -112,3 +112,10 @@ standfastctl/tasks/backup/zookeeper.py:
     - why: A restore brings back no old password and no revoked key.
       text: with_access(made.nodes, cluster, passwords, os.urandom(24))
       becomes: made.nodes
+
+standfastctl/tasks/backup/encrypt.py:
+  tests: [tasks/backup/test_backup]
+  without:
+    - why: A backup, with the authority inside, is not encrypted for a similar address.
+      text: 'if wanted in (whole, '
+      becomes: 'if wanted in whole or wanted in (whole, '

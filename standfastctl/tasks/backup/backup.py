@@ -23,7 +23,7 @@ from standfastctl.errors import RefusedError, ending
 from standfastctl.paths import PROJECT
 from standfastctl.tasks.backup import archive
 from standfastctl.tasks.backup.archive import MODE, Backup
-from standfastctl.tasks.backup.encrypt import encrypted, program
+from standfastctl.tasks.backup.encrypt import encrypted, key_of, program
 from standfastctl.tasks.backup.stores import STORES
 from standfastctl.tasks.lock import me
 
@@ -46,6 +46,7 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
         connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
     with ending("backup"):
         try:
+            key = key_of(recipient) if recipient else ""
             backup, silent = taken(cluster)
             keys = authority_files(cluster) if recipient else {}
             # An archive has no absolute names, which files outside the project have.
@@ -54,7 +55,7 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
             content = archive.pack(backup)
             if archive.unpack(content, str(file)) != backup:
                 raise OSError("what was packed is not what was read")
-            content = encrypted(content, recipient) if recipient else content
+            content = encrypted(content, key) if recipient else content
             write(file, content)
         except FileExistsError:
             raise RefusedError(f"{file} came into being meanwhile, and stays as it is") from None
@@ -72,7 +73,8 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
     elif cluster.security:
         console.print("  not the authority folder: keep a copy of it; --recipient includes it")
     if recipient:
-        console.print(f"It was read back, then encrypted for {recipient}", markup=False)
+        whose = recipient if key == recipient else f"{recipient}, key {key}"
+        console.print(f"It was read back, then encrypted for {whose}", soft_wrap=True)
     else:
         console.print("It was read back. It is not encrypted, and may hold passwords: --recipient")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import re
 import shutil
 import stat
 import subprocess
@@ -161,34 +162,50 @@ def test_only_an_encrypted_backup_holds_the_authority(
     assert ("not the authority folder" in capsys.readouterr().out) == (not recipient)
 
 
-GPG = """Key-Type: RSA
-Key-Length: 2048
-Name-Email: ops@example.com
-%no-protection
-%commit
-"""
-
-
-def test_only_the_recipients_key_opens_it(
-    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def gpg(monkeypatch):
+    """Runs gpg on an empty keyring, which looks no key up."""
     home = tempfile.mkdtemp(dir="/tmp")  # its agent's socket has a short name, or none
+    Path(home, "gpg.conf").write_text("no-auto-key-locate\ndisable-dirmngr\n")
     monkeypatch.setenv("GNUPGHOME", home)
-    try:
-        subprocess.run(["gpg", "--batch", "--gen-key"], input=GPG, text=True, check=True,
-                       capture_output=True)  # fmt: skip
-        file = tmp_path / "it.tar.gpg"
-        assert backup.main(str(file), "ops@example.com") == 0
-        with pytest.raises(OSError, match="decrypt it first"):
-            archive.unpack(file.read_bytes(), "it")
-        plain = subprocess.run(["gpg", "--batch", "-d", str(file)], capture_output=True).stdout
-        assert archive.unpack(plain, "it").tree == TREE
-        with pytest.raises(SystemExit):
-            backup.main(str(tmp_path / "other"), "nobody@example.com")
-        assert not (tmp_path / "other").exists()
-    finally:
-        subprocess.run(["gpgconf", "--kill", "all"])
-        shutil.rmtree(home, ignore_errors=True)
+    yield lambda *words: subprocess.check_output(["gpg", "--batch", "--passphrase=", *words])
+    subprocess.run(["gpgconf", "--kill", "all"])
+    shutil.rmtree(home, ignore_errors=True)
+
+
+def new_key(gpg, user, *options, expires="never"):
+    words = ("--yes", "--status-fd=1", *options, "--quick-gen-key", user, "future-default")
+    return re.findall(r"KEY_CREATED \w (\w+)", gpg(*words, "default", expires).decode())[0]
+
+
+def test_only_the_recipients_key_opens_it(cluster, gpg, tmp_path, capsys):
+    file = tmp_path / "it.tar.gpg"
+    stranger = new_key(gpg, "ops@example.com <devops@example.com>")
+    with pytest.raises(SystemExit):
+        backup.main(str(file), "ops@example.com")
+    assert "no valid key for exactly" in capsys.readouterr().err and not file.exists()
+    key = new_key(gpg, "ops@example.com")
+    assert backup.main(str(file), "ops@example.com") == 0
+    assert key in capsys.readouterr().out
+    with pytest.raises(OSError, match="decrypt it first"):
+        archive.unpack(file.read_bytes(), "it")
+    gpg("--yes", "--delete-secret-keys", stranger)
+    assert archive.unpack(gpg("-d", str(file)), "it").tree == TREE
+
+
+def test_a_recipient_is_one_valid_key_by_a_whole_name(gpg):
+    user = "Ops: Zürich (backups) <ops@example.com>"
+    new_key(gpg, user, "--faked-system-time=20200101T000000", expires="1d")
+    key = new_key(gpg, user)
+    for name in (user, "OPS@example.com", "<ops@example.com>", "Ops: Zürich", f"0x{key[-16:]}"):
+        assert encrypt.key_of(name) == key, name
+    assert encrypt.key_of(f"{key}!") == f"{key}!"
+    for part in ("example.com", "nobody@example.com", "--version"):
+        with pytest.raises(OSError, match="no valid key for exactly"):
+            encrypt.key_of(part)
+    second = new_key(gpg, "<ops@example.com>")
+    with pytest.raises(OSError, match=f"name one of {key}, {second}"):
+        encrypt.encrypted(b"content", "ops@example.com")
 
 
 @pytest.mark.parametrize(
