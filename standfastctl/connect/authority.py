@@ -4,6 +4,7 @@
            cluster.key       and cluster.crt, applications.key, applications.crt
            operator/         the identity of whoever works here
            feed/             and that of an application (`fab identity`)
+           lost_identity/    the same, of one that is named like a file or folder of this list
            cluster.json      which cluster the folder belongs to
            next/             the authorities that take over (`fab authority`)
            lost/             the certificates of those whose keys are lost (`fab authority --lost`)
@@ -17,6 +18,7 @@ from __future__ import annotations
 import os
 import secrets
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -40,12 +42,11 @@ from standfastctl.cluster.renewal.certificates import (
     foreign,
     wrong,
 )
+from standfastctl.cluster.renewal.folder import PASSPHRASE
 from standfastctl.cluster.security import identities
-from standfastctl.cluster.security.identities import CLUSTER, OWN, Identity
+from standfastctl.cluster.security.identities import CLUSTER, OWN, SERVERS, Identity
 from standfastctl.cluster.settings.values import FEED
 from standfastctl.connect import handshake, signing
-
-PASSPHRASE = "passphrase"
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,10 @@ class Authority:
     def folder(self) -> Path:
         """The authorities' folder."""
         return self.security.authority
+
+    def folder_of(self, name: str) -> Path:
+        """The folder of the operator's or an application's identity."""
+        return folders.of_identity(self.folder, name)
 
     def signed(self, identity: Identity, request: str) -> str:
         """Sign a request, and return the certificate as PEM. Only the request's public key is used;
@@ -107,7 +112,7 @@ class Authority:
         """Return the folder, beside the authorities, of the operator's or an application's
         identity. Make or renew the identity first if that is due. Raises OSError.
         """
-        folder = self.folder / identity.name
+        folder = self.folder_of(identity.name)
         names = (OWN, *identity.believed)
         there = {name: _read(folder / name) for name in names if (folder / name).exists()}
         now = datetime.now(UTC)
@@ -161,6 +166,28 @@ def of(cluster: Cluster) -> Authority:
     assert cluster.security
     _provide(cluster.security, cluster.security.authority, cluster.name)
     return load(cluster)
+
+
+def move_identities(folder: Path) -> None:
+    """Move out the identities that earlier releases kept under one of our own names, such as that
+    of an application named "lost". A second run finishes an interrupted one.
+    """
+    for name in (name for name in folders.OURS if (folder / name / SERVERS).exists()):
+        old, new = folder / name, folders.of_identity(folder, name)
+        try:
+            if not any(old.glob(f"{CLUSTER}*.crt")) and not new.exists():
+                old.rename(new)
+            else:  # a change of authorities has put its files beside the identity's
+                new.mkdir(mode=0o700, exist_ok=True)
+                for file in sorted(old.iterdir(), key=lambda file: file.name == SERVERS):
+                    if not file.name.startswith((*AUTHORITIES, "believed", folders.HANDED_OUT)):
+                        file.replace(new / file.name)
+                with suppress(OSError):
+                    old.rmdir()
+            said = f"the identity of {name} has moved from {old} to {new}"
+        except OSError as error:
+            said = f"warning: {old} is an application's ({error.strerror}): move it to {new}"
+        print(f"standfast: {said}", file=sys.stderr)
 
 
 def claim(cluster: Cluster) -> None:

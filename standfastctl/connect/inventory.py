@@ -97,6 +97,7 @@ def become_operator(of: Cluster) -> None:
             authority,  # it loads cryptography, which nothing else here needs
         )
 
+        authority.move_identities(of.security.authority)
         own = authority.operator(of)
         os.environ[clients.IDENTITY] = str(own) if of.tls else ""
 

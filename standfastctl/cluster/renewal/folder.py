@@ -23,6 +23,9 @@ from standfastctl.cluster.security.identities import CLUSTER, OWN
 CLAIM = "cluster.json"  # names the cluster that the folder belongs to
 FORMAT = 1  # of the folder; one without CLAIM has this format too
 HANDED_OUT = "handed-out"  # in NEXT or LOST: the first step of a change has finished
+PASSPHRASE = "passphrase"
+# An application may have one of these names, but none with a dot or an underscore.
+OURS, APART = (LOST, NEXT, PASSPHRASE), "_identity"
 
 
 @dataclass(frozen=True)
@@ -55,6 +58,11 @@ def exists(path: Path) -> bool:
     return (path / f"{CLUSTER}.crt").exists()
 
 
+def of_identity(path: Path, name: str) -> Path:
+    """The folder of an identity in the authority folder `path`. It is never one of our own."""
+    return path / (name + APART if name in OURS else name)
+
+
 def read(path: Path) -> Folder | None:
     """Read a folder; None if it holds no authority. Raises OSError."""
     if not exists(path):
@@ -69,7 +77,10 @@ def read(path: Path) -> Folder | None:
             path,
             found,
             tuple(dict.fromkeys(key_id(file.read_text("ascii", "ignore")) for file in files)),
-            {own.parent.name: own.read_text("ascii", "ignore") for own in path.glob(f"*/{OWN}")},
+            {
+                own.parent.name.removesuffix(APART): own.read_text("ascii", "ignore")
+                for own in path.glob(f"*/{OWN}")
+            },
             change,
             bool(change) and (path / change / HANDED_OUT).exists(),
             tuple(found[f"other {name}"] for name in waiting),

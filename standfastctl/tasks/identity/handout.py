@@ -33,11 +33,11 @@ def write(cluster: Cluster, name: str, renew: bool = False, stores: bool = False
     is due, or with `renew`. `stores` adds PKCS12 stores for good. Raises OSError.
     """
     signs, identity = authority.load(cluster), application(cluster, name)
-    folder = signs.folder / name
+    folder = signs.folder_of(name)
     client = settings.client(cluster, name)  # an unreadable password changes nothing
     if client.password:
         authority.write(folder, beside(identity, signs.certificates))
-        _withdraw_key(folder)
+        _withdraw_key(name, folder)
     elif renew:
         authority.write(folder, signs.files(identity))
     else:
@@ -54,18 +54,18 @@ def stale(cluster: Cluster, name: str) -> list[str]:
     """Return the files that no longer fit an application's identity, as after an interrupted
     renewal, or the inventory. Raises OSError.
     """
-    folder = authority.load(cluster).folder / name
+    folder = authority.load(cluster).folder_of(name)
     changes = _changes(cluster, settings.client(cluster, name), folder)
     return [file for file in changes if (folder / file).exists()]
 
 
-def _withdraw_key(folder: Path) -> None:
+def _withdraw_key(name: str, folder: Path) -> None:
     """Delete the key of an application that has moved to a password: it is a second login."""
     if (folder / OWN).exists():
         (folder / KEYSTORE).unlink(missing_ok=True)
         (folder / OWN).unlink()
         print(
-            f"standfast: {folder.name} has a password now, so its key was deleted from {folder}. "
+            f"standfast: {name} has a password now, so its key was deleted from {folder}. "
             "Copies of the key keep their ACLs until you remove those: standfastctl plan says how",
             file=sys.stderr,
         )

@@ -37,10 +37,10 @@ def main(name: str, installed: bool = False, pkcs12: bool = False) -> int:
             if name not in (one.name for one in look.kept(cluster)) or not seen.machines:
                 raise RefusedError("--installed needs its folder here, and a machine that answers")
             if stale := handout.stale(cluster, name):
-                what = f"{signs.folder / name} has an outdated {listed(stale)}"
+                what = f"{signs.folder_of(name)} has an outdated {listed(stale)}"
                 raise RefusedError(what, f"standfastctl identity {name}, and copy the folder again")
             tasks.all_of(look.enroll(cluster, seen.machines, [name]))
-            print(f"noted: {name} uses {signs.folder / name}")
+            print(f"noted: {name} uses {signs.folder_of(name)}")
             return 0
         look.enroll(cluster, seen.machines)  # notes what was handed out, before it is replaced
         folder = handout.write(cluster, name, stores=pkcs12)

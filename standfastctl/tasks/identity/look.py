@@ -108,14 +108,14 @@ def here(cluster: Cluster, now: datetime) -> list[Held]:
     """Return the authorities' certificates, and those of the identities on this controller."""
     signs = authority.load(cluster)
     own = [overview.authority(HERE, n, signs.certificates[n], now) for n in (CLUSTER, APPLICATIONS)]
-    kept_here = [(i.name, (signs.folder / i.name / OWN).read_text("ascii")) for i in kept(cluster)]
-    return own + [held(HERE, name, pem, now) for name, pem in kept_here]
+    files = {one.name: signs.folder_of(one.name) / OWN for one in kept(cluster)}
+    return own + [held(HERE, name, file.read_text("ascii"), now) for name, file in files.items()]
 
 
 def kept(cluster: Cluster) -> list[Identity]:
     """The identities that lie on this controller: the operator's, and those of applications that
     `fab identity` made.
     """
-    folder = authority.load(cluster).folder
-    known = [identities.application(cluster, name) for name in identities.applications(cluster)]
-    return [identities.operator(cluster), *(i for i in known if (folder / i.name / OWN).exists())]
+    signs = authority.load(cluster)
+    names = [n for n in identities.applications(cluster) if (signs.folder_of(n) / OWN).exists()]
+    return [identities.operator(cluster), *(identities.application(cluster, n) for n in names)]

@@ -75,7 +75,7 @@ def _renew(
         if one.authority == APPLICATIONS:
             handout.write(cluster, one.name, renew=True)
         else:
-            authority.write(signs.folder / one.name, signs.files(one))
+            authority.write(signs.folder_of(one.name), signs.files(one))
     failed = give(cluster, there)
     given = there.keys() - failed.keys()
     if given:
@@ -101,7 +101,8 @@ def _renew(
     show(found, {**unasked, **{name: str(why) for name, why in failed.items()}})
     for one in here:
         if one.authority == APPLICATIONS:
-            print(f"- {one.name}: copy {signs.folder / one.name} to its machine, and restart it")
+            folder = signs.folder_of(one.name)
+            print(f"- {one.name}: copy {folder} to its machine, and restart it")
             if one.name not in cluster.password_files:
                 print(f"  then: standfastctl identity {one.name} --installed")
     return 1 if waiting or failed or unasked or stopped else 0

@@ -153,9 +153,9 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
 
 def _hand_out(cluster: Cluster, with_password: str) -> None:
     """Bring the folders of applications elsewhere up to date, and say what to do with each."""
-    folder = authority.load(cluster).folder
+    signs = authority.load(cluster)
     for name in applications(cluster):
-        if any((folder / name / file).exists() for file in (OWN, SERVERS)):
+        if any((signs.folder_of(name) / file).exists() for file in (OWN, SERVERS)):
             print(f"- {name}: copy {handout.write(cluster, name)} to its machine, and restart it")
         elif name in cluster.password_files:
             print(f"- {name}: {with_password}, and restart it")

@@ -18,7 +18,8 @@ from standfastctl.cluster.renewal.certificates import PEM, beside, due
 from standfastctl.cluster.security.identities import application, of_machine
 from standfastctl.cluster.status import authority as status
 from standfastctl.connect import authority, handshake
-from standfastctl.tasks.identity import look, lost, renew, succession
+from standfastctl.connect.inventory import become_operator
+from standfastctl.tasks.identity import handout, look, lost, renew, succession
 from standfastctl.tasks.plan import try_clients
 from standfastctl.tasks.secure import secure
 from tests.unit import verify_base
@@ -77,6 +78,37 @@ def test_a_lost_authority_is_replaced_and_the_servers_keep_their_certificates(cl
     assert len(PEM.findall(files["kafka"]["clients.crt"])) == 4
     left = due(wanted, files, signs.certificates, datetime.now(UTC))
     assert {one.name for one in left} == {"collector", "mine", "metrics"}
+
+
+@pytest.mark.parametrize("name", ["lost", "next", "passphrase"])
+def test_an_application_may_be_named_like_a_file_of_the_folder(name, tmp_path):
+    cluster = loaded(tmp_path, f"applications: {{{name}: {{reads: [trades]}}}}")
+    seen, path = deployed(cluster), cluster.security.authority
+    own = handout.write(cluster, name)
+    assert membership.mismatches(cluster, seen) == status.notes(cluster) == []
+    assert name in folders.read(path).issued and look.kept(cluster)[-1].name == name
+    authority.successors(cluster)
+    authority.retire(path)
+    assert (own / "identity.pem").exists() and not list(own.glob("*.key"))
+
+
+@pytest.mark.parametrize(("name", "changing"), [("lost", False), ("next", False), ("next", True)])
+def test_an_identity_that_a_release_kept_under_such_a_name_moves(
+    name, changing, tmp_path, monkeypatch
+):
+    monkeypatch.setenv(clients.IDENTITY, "")
+    cluster = loaded(tmp_path, f"applications: {{{name}: {{reads: [trades]}}}}")
+    seen, path = deployed(cluster), cluster.security.authority
+    if changing:
+        (authority.successors(cluster) / "believed").touch()
+    own = handout.write(cluster, name, stores=True)
+    files = {file.name: file.read_bytes() for file in own.iterdir()}
+    authority.write(path / name, files)
+    shutil.rmtree(own)
+    become_operator(cluster)
+    assert {file.name: file.read_bytes() for file in own.iterdir()} == files
+    assert folders.read(path).change == name * changing
+    assert membership.mismatches(cluster, seen) == []
 
 
 def test_a_former_application_is_revocable_and_a_typo_is_not(cluster, tmp_path):
