@@ -5,7 +5,7 @@ of its groups.
 from standfastctl import connect as _connect
 from standfastctl.tasks.plan import try_clients as _tryclients
 
-_cluster = _connect.begin("deploy to")
+_cluster = _connect.begin("deploy to", may_be_new=True)
 _tryclients.check(_cluster)
 _files = _connect.ssh_files(_cluster)
 _ssh = {

@@ -154,8 +154,8 @@ def load(cluster: Cluster) -> Authority:
 def missing(folder: Path) -> str:
     """The sentence on a folder that holds no authority."""
     return (
-        f"the first deploy, or `secure`, creates the authority in {folder}. If this cluster has "
-        "TLS already, restore that folder, or else: standfastctl authority --lost"
+        "there is no authority yet: the first deploy, or `secure`, creates it. If this cluster has "
+        f"TLS already, {folders.how_to_get(folder)}"
     )
 
 

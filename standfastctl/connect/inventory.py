@@ -102,13 +102,14 @@ def become_operator(of: Cluster) -> None:
         os.environ[clients.IDENTITY] = str(own) if of.tls else ""
 
 
-def _without_authority(of: Cluster, folder: Path) -> None:
+def _without_authority(of: Cluster, folder: Path, may_be_new: bool) -> None:
     """Go on with SSH alone: only the machines know whether the folder is lost or not made yet. A
     first deploy puts the operator's identity where this process will look for it.
     """
     from standfastctl.connect import authority
 
-    print(f"standfast: {authority.missing(folder)}", file=sys.stderr, flush=True)
+    if not may_be_new:
+        print(f"standfast: {authority.missing(folder)}", file=sys.stderr, flush=True)
     os.environ[clients.IDENTITY] = str(folder / operator(of).name) if of.tls else ""
 
 
@@ -118,12 +119,13 @@ def moving() -> bool:
 
 
 @cache
-def begin(doing: str) -> Cluster:
+def begin(doing: str, may_be_new: bool = False) -> Cluster:
     """Begin a command: load the inventory, print what it acts on, and enter a lab's network.
 
     `doing` names the command in that line ("plan for"). Returns the cluster. Exits with 1 where the
     operator's identity cannot be made, or a machine that --without names can be reached and is no
-    producer. It never makes an authority.
+    producer. It never makes an authority, and warns if there is none, unless the command is also
+    for a cluster that `may_be_new`.
     """
     quick.start()
     found = cluster()
@@ -137,7 +139,7 @@ def begin(doing: str) -> Cluster:
         print(f"standfast: warning: {shown}: {place}: {what}", file=sys.stderr, flush=True)
     try:
         if found.security and not (found.security.authority / f"{CLUSTER}.crt").exists():
-            _without_authority(found, found.security.authority)
+            _without_authority(found, found.security.authority, may_be_new)
         else:
             become_operator(found)
     except OSError as error:

@@ -72,7 +72,7 @@ def _run(cluster: Cluster) -> int:
     screen = Screen()
     try:
         demo_setup.build(screen)
-        connect.begin("demo on")
+        connect.begin("demo on", may_be_new=True)
         demo_setup.deploy(screen, cluster)
     except Failed as error:
         connect.die(str(error))

@@ -220,7 +220,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def run(as_json: bool = False) -> int:
     """Check the machines, print the results, and return the exit code."""
-    cluster = connect.begin("preflight of")
+    cluster = connect.begin("preflight of", may_be_new=True)
     began = time.monotonic()
     try:
         done = Preflight(cluster)

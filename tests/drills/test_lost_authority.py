@@ -21,7 +21,7 @@ def test_a_lost_authority_is_replaced_under_load(cluster, tmp_path, monkeypatch)
     with flowing(cluster, "lost", LITTLE):
         shutil.rmtree(folder)
         said = fab(cluster.path, "status", "--json").text
-        assert json.loads(said[said.index("{") :])["next"] == "standfastctl authority --lost"
+        assert json.loads(said[said.index("{") :])["next"].startswith("copy the cluster's")
         assert not folder.exists()
         went_well(fab(cluster.path, "authority", "--lost"))
     monkeypatch.setenv(clients.IDENTITY, str(folder / "operator"))

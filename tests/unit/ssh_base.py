@@ -55,7 +55,7 @@ def acting_on(cluster: Cluster) -> Iterator[None]:
     forget()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(connect, "cluster", lambda: cluster)
-        patch.setattr(connect, "begin", lambda _: cluster)
+        patch.setattr(connect, "begin", lambda _, **__: cluster)
         # However busy this machine is.
         patch.setattr(deadlines, "CONNECT", 60)
         patch.setattr(deadlines, "ANSWER", 60)

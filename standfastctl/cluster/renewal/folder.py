@@ -58,6 +58,16 @@ def exists(path: Path) -> bool:
     return (path / f"{CLUSTER}.crt").exists()
 
 
+def how_to_get(path: Path) -> str:
+    """The next step without the cluster's current folder. It is no command to paste: replacing the
+    authorities locks out every colleague who still has the folder.
+    """
+    return (
+        f"copy the cluster's current authority folder to {path}, from a colleague or an encrypted "
+        "backup; only if no copy is left: docs/certificates.md#the-authority-folder-is-lost"
+    )
+
+
 def of_identity(path: Path, name: str) -> Path:
     """The folder of an identity in the authority folder `path`. It is never one of our own."""
     return path / (name + APART if name in OURS else name)

@@ -132,14 +132,12 @@ def mismatches(cluster: Cluster, machines: Machines) -> list[Mismatch]:
         return [Mismatch(KEY, str(error), "fix that; then standfastctl status")]
     if folder is None:
         what = f"{path} holds no authority, and the machines have certificates of one"
-        lost = Mismatch(KEY, f"{what}: restore the folder, if a copy is left", RECOVER)
-        return [lost] if held else []
+        return [Mismatch(KEY, what, folders.how_to_get(path))] if held else []
     if not held and not claimed and folder.made_for not in ("", cluster.name):
         what = f"{path} was made for the cluster {folder.made_for}"
         return [Mismatch(KEY, what, "name a new folder: the first deploy makes it")]
     if why := outdated(folder, machines):
-        what = f"{path} {why}: get the cluster's current folder, if a copy is left"
-        return [Mismatch(KEY, what, RECOVER)]
+        return [Mismatch(KEY, f"{path} {why}", folders.how_to_get(path))]
     missed = listed(behind(machines))
     if folder.change == LOST and (missed or not folder.halfway):
         what = f"the new authority is not in place{f' on {missed}' if missed else ''} yet"

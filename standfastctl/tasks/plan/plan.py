@@ -66,7 +66,7 @@ def main(as_json: bool) -> int:
     """Plan, print it, and return the exit code."""
     try:
         with ending("plan"):
-            cluster = connect.begin("plan for")
+            cluster = connect.begin("plan for", may_be_new=True)
             try_clients.check(cluster)
             sets = rendered(cluster, producers=True)
             seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))

@@ -47,7 +47,8 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
     """
     if close and back:
         connect.die("secure: --close or --back, not both", code=2)
-    cluster = load(connect.begin("securing").path)  # the inventory's own, whatever the stage
+    # The inventory's own, whatever the stage.
+    cluster = load(connect.begin("securing", may_be_new=True).path)
     if not cluster.security:
         connect.die(
             "secure: the inventory has no `security`: docs/security.md shows the key", code=2

@@ -18,7 +18,7 @@ from standfastctl.cluster.renewal.certificates import PEM, beside, due
 from standfastctl.cluster.security.identities import application, of_machine
 from standfastctl.cluster.status import authority as status
 from standfastctl.connect import authority, handshake
-from standfastctl.connect.inventory import become_operator
+from standfastctl.connect.inventory import become_operator, begin
 from standfastctl.tasks.identity import handout, look, lost, renew, succession
 from standfastctl.tasks.plan import try_clients
 from standfastctl.tasks.secure import secure
@@ -69,7 +69,8 @@ def test_machines_and_folder_know_their_cluster(cluster):
 def test_a_lost_authority_is_replaced_and_the_servers_keep_their_certificates(cluster):
     seen = SimpleNamespace(machines=deployed(cluster))
     shutil.rmtree(cluster.security.authority)
-    assert status.causes(cluster, seen)[0].do == "standfastctl authority --lost"
+    do = status.causes(cluster, seen)[0].do
+    assert do.startswith("copy the cluster's current authority folder") and "--lost" not in do
     lost._prepare(cluster, seen)
     assert status.causes(cluster, seen)[0].do == "standfastctl authority --lost"
     signs, wanted = authority.load(cluster), of_machine(cluster, cluster.hosts["kafka1"])
@@ -78,6 +79,15 @@ def test_a_lost_authority_is_replaced_and_the_servers_keep_their_certificates(cl
     assert len(PEM.findall(files["kafka"]["clients.crt"])) == 4
     left = due(wanted, files, signs.certificates, datetime.now(UTC))
     assert {one.name for one in left} == {"collector", "mine", "metrics"}
+
+
+@pytest.mark.parametrize("new", [True, False])
+def test_a_command_for_a_new_cluster_misses_no_authority(new, cluster, monkeypatch, capsys):
+    monkeypatch.setenv(clients.IDENTITY, "")
+    monkeypatch.setattr("standfastctl.connect.inventory.cluster", lambda: cluster)
+    monkeypatch.setattr("standfastctl.connect.quick.start", lambda: None)
+    begin.__wrapped__("a look at", may_be_new=new)
+    assert ("authority" in capsys.readouterr().err.partition("\n")[2]) != new
 
 
 @pytest.mark.parametrize("name", ["lost", "next", "passphrase"])
