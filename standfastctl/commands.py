@@ -3,7 +3,7 @@
 Over 300 lines: it is the list of all commands and their options, and holds no logic.
 
 A short flag is the first free letter of its option, in the order of the parameters. So a new option
-goes last, or it may take the letter of an older one.
+goes last, or it may take the letter of an older one. The help shows only those of cli/usage.py.
 """
 
 from __future__ import annotations
@@ -475,7 +475,7 @@ def remove(
         "key": "the new machine's SSH host key, as its console shows it: --key=SHA256:…,SHA256:…",
         "discard": "let partitions that had all their replicas on these machines start empty",
         "rate": RATE,
-        "yes": "do not ask before running the inventory's fence command",
+        "yes": "do not ask before running the inventory's fence command, or before --discard",
     },
 )
 def replace(
@@ -745,16 +745,17 @@ def last_stand(_: Context, host: str, off: str = "", yes: bool = False) -> int:
     {
         "host": "the machine to bring back; switch it on first",
         "discard": "accept the loss of records that it holds and the survivors never had",
+        "yes": "do not ask before --discard",
     },
 )
-def rejoin(_: Context, host: str, discard: bool = False) -> int:
+def rejoin(_: Context, host: str, discard: bool = False, yes: bool = False) -> int:
     """Bring a machine back after a last stand.
 
     Rejoin one machine at a time. The last one ends the last stand.
     """
     from standfastctl.tasks.recovery import rejoin
 
-    return rejoin.main(host, discard)
+    return rejoin.main(host, discard, yes)
 
 
 @command(

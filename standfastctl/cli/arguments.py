@@ -23,6 +23,9 @@ UNKNOWN = re.compile(r"No idea what '(.*)' is!")
 NO_VALUE = re.compile(r"Flag <Argument: ([\w-]+).*")
 NO_ARGUMENT = re.compile(r"'(.*)' did not receive required positional arguments: '(.*)'")
 NO_HOSTS = "-H chooses nothing here: the inventory names the machines ({} roll --only=kafka1)"
+# Any other option that is left empty, as by an unset shell variable, would select everything, skip
+# a check or leave a backup unencrypted.
+MAY_BE_EMPTY = ("into", "k", "since", "ssh_config", "to", "until", "user")
 
 
 def context(name: str) -> ParserContext:
@@ -60,6 +63,13 @@ def help_topic(words: Sequence[str]) -> str | None:
     return topic
 
 
+def fab_help_topic(started: Program) -> str:
+    """Return the command whose help `fab` is asked for, or "". Its own would list every letter."""
+    words = started.core.unparsed
+    topic = words[0] if "--help" in words else started.args.help.value
+    return str(topic) if topic in COMMANDS else ""
+
+
 def check_fab(started: Program) -> None:
     """Check the command line of `fab`, whose core options `started` has read. Raises ParseError."""
     if started.args.hosts.value:
@@ -94,6 +104,11 @@ def parse(
     for argument in (a for one in asked for a in one.positional_args):
         if argument.value.startswith("-"):  # the parser takes an unknown option for the argument
             raise ParseError(_unknown(argument.value, command, program))
+    for argument in (a for one in asked for a in one.args.values() if a.name not in MAY_BE_EMPTY):
+        if isinstance(argument.raw_value, str) and not argument.raw_value.strip(", \t\n"):
+            if argument.positional:
+                raise ParseError(f"{program} {command} needs a {argument.name}: {argument.help}")
+            raise ParseError(f"--{argument.names[0]} is empty: give it a value, or leave it out")
     return asked
 
 

@@ -25,6 +25,9 @@ VALUES = {
     "ssh-config": "FILE", "to": "FILE", "until": "TIME", "wait": "SECONDS", "without": "MACHINES",
     "processor": "NAMES", "python": "VERSIONS", "requirements": "FILES",
 }  # fmt: skip
+# Invoke gives each option the first free letter of its name, so -d is --dry here and --discard
+# there. Those letters work, as released. The help shows only these, which have one meaning.
+LETTERS = {"yes": "y", "verbose": "v"}
 HEAD = f"""\
 # Commands
 
@@ -63,7 +66,9 @@ checkout. Files on the command line are relative to the working directory.
 
 Unless a command lists its own: 0 on success, 1 on failure. Every command exits with 2 on wrong
 usage or an invalid inventory, and with 130 on Ctrl-C. A command that would ask a question exits
-with 2 if standard input is no terminal; give `--yes`.
+with 2 if standard input is no terminal; give `--yes`. Only `--discard` goes on there unasked.
+
+An empty value, as in `--only=$UNSET`, is wrong usage wherever it stands for names.
 """
 
 
@@ -150,7 +155,8 @@ def _options(name: str) -> list[tuple[str, str]]:
     rows = []
     for argument in _arguments(name):
         value = VALUES.get(argument.names[0], argument.names[0].upper())
-        flags = ", ".join(_flag(one) for one in reversed(argument.names))
+        long, *short = argument.names
+        flags = ", ".join(map(_flag, [*(one for one in short if one == LETTERS.get(long)), long]))
         flags += f" {value}" if argument.takes_value else ""
         rows.append((value if argument.positional else flags, str(argument.help)))
     return rows

@@ -133,6 +133,14 @@ def may(cluster: Cluster, yes: bool, task: str, question: str) -> bool:
     return yes or cluster.is_lab or agreed(task, question)
 
 
+def confirm_discard(task: str, yes: bool, loss: str) -> None:
+    """On a terminal, ask before --discard, and exit with 1 unless the operator agrees: its letter
+    -d means --dry elsewhere. A script is not asked, as in earlier releases.
+    """
+    if not yes and sys.stdin.isatty() and not agreed(task, f"--discard loses {loss}. Go on?"):
+        connect.die(f"{task}: declined; nothing was changed")
+
+
 def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes") -> bool:
     """Ask, and return whether the operator types the `wanted` words, in any order. If stdin is no
     terminal, exit with 2 and name the option to give `instead`.

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, PostgresqlSink
-from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.renewal.folder import PASSPHRASE
+from standfastctl.cluster.roll.commands import sh
 
 SECONDS = 150.0  # for a machine to read the whole of its journal
 # The words come over standard input: sudo writes commands into the journal. Of a process that says

@@ -60,3 +60,17 @@ standfastctl/cluster/plan/tolerated.py:
     - why: No deploy introduces a setting that overrides `security`.
       text: return _values(wanted, setting) <= _values(there, setting)
       becomes: return True
+
+standfastctl/tasks/__init__.py:
+  tests: [cli/test_cli]
+  without:
+    - why: A -d that was meant as --dry discards no record unasked.
+      text: if not yes and sys.stdin.isatty() and
+      becomes: if False and
+
+standfastctl/cli/arguments.py:
+  tests: [cli/test_arguments]
+  without:
+    - why: An unset shell variable does not select every host.
+      text: if isinstance(argument.raw_value, str) and
+      becomes: if False and

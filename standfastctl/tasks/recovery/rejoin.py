@@ -24,10 +24,12 @@ from standfastctl.tasks.recovery import ensemble
 IN_SYNC = 600.0  # seconds for a broker to have fetched what it missed
 
 
-def main(host: str, discard: bool) -> int:
+def main(host: str, discard: bool, yes: bool = False) -> int:
     """Rejoin a host. Return the exit code: 0 it is back, 1 not, 2 wrong usage, 130 Ctrl-C."""
     cluster, console = connect.begin("rejoin of"), tasks.console()
     ensemble.chosen(cluster, "rejoin", host, cluster.voters)
+    if discard:
+        tasks.confirm_discard("rejoin", yes, f"the records that only {host} holds")
     with ending("rejoin", resume.command()):
         seen = ensemble.look(cluster)
         with Lock(cluster, (name for name, at in seen.items() if not at.complaint), "a rejoin"):

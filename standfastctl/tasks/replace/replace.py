@@ -64,6 +64,8 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
             connect.die(f"replace: {name} {why}", code=2)
         ensemble.chosen(cluster, "replace", name, cluster.present)
     limit = rate_of("replace", rate)
+    if discard:
+        tasks.confirm_discard("replace", yes, f"the records that only {listed(names)} held")
     with ending("replace", resume.command()):
         lock = Lock(cluster, cluster.present, "a replacement")
         return Replacement(cluster, console, names, limit, lock, discard).run(off, key, yes)

@@ -38,6 +38,15 @@ def mistake(line: str) -> str | None:
         ("reboot --yse", "--yse: no such command or option; did you mean --yes?"),
         ("--json plan", "--json goes after the command: fab plan --json"),
         ("roll --wait", "--wait needs a value"),
+        ("roll --only= --yes", "--only is empty"),
+        ("roll --only=, --yes", "--only is empty"),
+        ("roll -o= --yes", "--only is empty"),
+        ("roll --only --yes", "--only needs a value"),
+        ("refill --topic=", "--topic is empty"),
+        ("renew --identity=", "--identity is empty"),
+        ("deploy --without=", "--without is empty"),
+        ("backup --recipient=", "--recipient is empty"),
+        ("replace ,", "fab replace needs a host"),
     ],
 )
 def test_a_command_line_that_makes_no_sense_is_refused(line: str, says: str) -> None:
@@ -54,6 +63,7 @@ def test_a_command_line_that_makes_no_sense_is_refused(line: str, says: str) -> 
         "last-stand kafka1 --off=kafka2,kafka3",
         "rescue --elect=all --gone kafka2",
         "--help roll",
+        "backup --to=",
     ],
 )
 def test_one_that_does_is_not(line: str) -> None:

@@ -1,19 +1,24 @@
 """The command line: help, completion, and which inventory and project a command gets."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from standfastctl import __version__, cli, paths, project
+from standfastctl import __version__, cli, connect, paths, project, tasks
 from standfastctl.cli import usage
 from standfastctl.commands import COMMANDS, Group
 from standfastctl.connect import allow
 from standfastctl.tasks.plan import plan
+from standfastctl.tasks.recovery import ensemble
+from standfastctl.tasks.replace import replace
 from standfastctl.tasks.status import status
+from tests.unit.verify_base import lab
 
 VARIABLES = ("INVENTORY", "STANDFAST_PROJECT", "WITHOUT", "ALLOW", allow.RETRY)
 
@@ -132,7 +137,33 @@ def test_the_overview_has_one_line_for_each_command_under_its_group(run):
 def test_help_is_never_taken_for_a_host(line, run):
     code, said = run(line)
     assert code == 0 and said.startswith("Usage: standfastctl reboot HOST [OPTIONS]")
-    assert "-w, --wait SECONDS" in said and "Exit codes:" in said
+    assert "  --wait SECONDS" in said and "Exit codes:" in said
+
+
+def test_the_help_shows_only_letters_that_were_chosen():
+    assert set(re.findall(r"`(-\w\b[^`]*)`", usage.page())) == {
+        "-y, --yes",
+        "-v, --verbose",
+        "-k WORDS",
+    }
+
+
+@pytest.mark.parametrize("command", ["rejoin", "replace"])
+@pytest.mark.parametrize(
+    ("words", "terminal", "answer", "goes_on"),
+    [("-d", True, "", False), ("-d", True, "y", True), ("-d -y", True, "", True),
+     ("--discard", False, "", True), ("", True, "", True)],
+)  # fmt: skip
+def test_a_discard_asks_first_on_a_terminal(
+    command, words, terminal, answer, goes_on, run, monkeypatch
+):
+    monkeypatch.setattr(connect, "begin", lambda _: lab())
+    monkeypatch.setattr(tasks, "refuse_unsupported", lambda _: None)
+    monkeypatch.setattr(ensemble, "look", lambda _: sys.exit(77))
+    monkeypatch.setattr(replace, "Replacement", lambda *_: sys.exit(77))
+    monkeypatch.setattr(sys, "stdin", SimpleNamespace(isatty=lambda: terminal))
+    monkeypatch.setattr("builtins.input", lambda _: answer)
+    assert run(f"{command} kafka1 --inventory=a.yml {words}")[0] == (77 if goes_on else 1)
 
 
 def test_the_command_line_loads_nothing_that_binds_the_project_or_is_slow():
