@@ -122,6 +122,7 @@ def rules(cluster: Cluster) -> dict[str, Any]:
         "bytes_per_day": cluster.promise.bytes_per_day,
         "retention_seconds": round(cluster.promise.retention_days * 86_400),
     }
+    url = runbook(cluster).replace("{{", '{{"{{"}}')  # to Prometheus an annotation is a template
     found = [
         {
             "alert": one.name,
@@ -136,7 +137,7 @@ def rules(cluster: Cluster) -> dict[str, Any]:
             "annotations": {
                 "summary": one.means,
                 "description": plain(one.do),
-                "runbook_url": f"{runbook(cluster)}#{one.cause.lower()}",
+                "runbook_url": f"{url}#{one.cause.lower()}",
             },
         }
         for one in rows

@@ -93,6 +93,18 @@ def test_an_alarm_that_came_and_went_between_two_scrapes_fires(tmp_path: Path) -
     assert tried(tmp_path, rules(lab()), trial(alarms()[0], series, range(2, 3))) == ""
 
 
+def test_braces_in_the_runbooks_address_stay_text(tmp_path: Path) -> None:
+    url = "https://wiki.example.com/{{x}}/{{{$value}}}"
+    tree = rules(replace(lab(), metrics=replace(lab().metrics, runbook=url)))
+    (group,) = tree["groups"]
+    rule = {**group["rules"][0], "expr": "vector(1)", "for": "0s"}
+    group["rules"] = [rule]
+    said = {**rule["annotations"], "runbook_url": f"{url}#{alarms()[0].cause}"}
+    fired = {"exp_labels": rule["labels"], "exp_annotations": said}
+    test = {"eval_time": "1m", "alertname": rule["alert"], "exp_alerts": [fired]}
+    assert tried(tmp_path, tree, {"interval": "1m", "alert_rule_test": [test]}) == ""
+
+
 def test_a_threshold_follows_the_inventory_and_promtool_notices(tmp_path: Path) -> None:
     (alarm,) = (one for one in alarms() if one.cause == "audit-old")
     longer = replace(lab(), promise=replace(lab().promise, retention_days=8))
