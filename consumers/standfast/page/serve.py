@@ -17,6 +17,7 @@ from dataclasses import asdict
 from functools import partial
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from ipaddress import ip_address
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +25,7 @@ from standfast import textfile
 from standfast.errors import Failure
 from standfast.page import draw, history
 from standfast.page.sight import Config, Sight
+from standfast.relay.listener import host_in
 from standfast.supervision import HOUR, alarm, over
 
 if TYPE_CHECKING:
@@ -71,7 +73,10 @@ class _Request(BaseHTTPRequestHandler):
             super().handle()
 
     def do_GET(self) -> None:
-        if self.path == "/runbook":
+        if not self._is_addressed():
+            names = ", ".join((*self.server.config.names, "localhost"))
+            self.send_error(HTTPStatus.FORBIDDEN, explain=f"Host: use an IP address, or {names}")
+        elif self.path == "/runbook":
             self._answer(draw.runbook(self.server.config))
         elif asked := PAGE.fullmatch(self.path):
             with self.server.looking:
@@ -98,6 +103,13 @@ class _Request(BaseHTTPRequestHandler):
             self.send_error(HTTPStatus.BAD_REQUEST)
             return
         self._answer("")
+
+    def _is_addressed(self) -> bool:
+        """Whether the request's Host is no name that a foreign web page could have."""
+        host = host_in(self.headers["Host"])
+        with suppress(ValueError):
+            return bool(ip_address(host))
+        return host in (*self.server.config.names, "localhost")
 
     def _answer(self, html: str) -> None:
         content = html.encode()

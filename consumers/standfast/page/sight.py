@@ -45,6 +45,7 @@ class Config:
     producers: tuple[str, ...] = ()
     sized: int = 0
     voter: str = "zookeeper"  # the voters' service
+    names: tuple[str, ...] = ()  # by which a browser may ask for the page, beside addresses
 
 
 @dataclass(frozen=True)

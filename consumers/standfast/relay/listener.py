@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -12,6 +13,16 @@ from pathlib import Path
 from standfast.errors import Failure, UserError
 
 MODE = 0o660  # of a Unix socket: the relay's user and group may connect
+
+
+def host_in(header: str | None) -> str:
+    """The name or address in a Host header; "" if it has none. A server must check it: a web page
+    whose own name resolves to the server's address is same-origin, but sends that name.
+    """
+    if header is None:  # no browser omits it
+        return "localhost"
+    found = re.fullmatch(r"(?:\[(.+)\]|([^:]+))(?::\d+)?", header.lower())
+    return found[1] or found[2] if found else ""
 
 
 def is_loopback(host: str) -> bool:

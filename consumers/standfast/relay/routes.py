@@ -9,12 +9,11 @@ from standfast import __version__
 from standfast.errors import StandfastError, UserError
 from standfast.feed import KeyReused, RecordRefused, SpoolFull
 from standfast.relay import body
-from standfast.relay.listener import is_loopback
+from standfast.relay.listener import host_in, is_loopback
 from standfast.relay.server import MAX_BODY, TOO_LARGE, Response, refusal, response
 from standfast.relay.spools import Spools
 
 RECORDS = re.compile(r"/topics/([^/]+)/records")
-HOST = re.compile(r"(?:\[(.*)\]|([^:]*))(?::\d+)?")
 JSON = re.compile(r'application/json\s*(;\s*charset="?utf-?8"?\s*)?', re.IGNORECASE)
 KEY = re.compile(r'("?)([!#-~]{1,255})\1')  # the IETF draft quotes it; most clients do not
 RETRY = ("Retry-After", "1")
@@ -30,9 +29,7 @@ class Routes:
         """Return the response to a request. It spools nothing unless it is a valid POST."""
         if "HTTP_ORIGIN" in request:
             return refusal(403, "Origin", "web pages may not use the relay: send no Origin")
-        # A page whose own name resolves to 127.0.0.1 is same-origin, but sends that name.
-        host = HOST.fullmatch(request.get("HTTP_HOST", "localhost").lower())
-        if self._tcp and not (host and is_loopback(host[1] or host[2])):
+        if self._tcp and not is_loopback(host_in(request.get("HTTP_HOST"))):
             return refusal(403, "Host", "address the relay as 127.0.0.1, [::1] or localhost")
         path, method = request["PATH_INFO"], request["REQUEST_METHOD"]
         posted = RECORDS.fullmatch(path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import asdict, replace
 from http.client import HTTPConnection
 
@@ -96,7 +97,7 @@ def test_a_time_that_nobody_watched_is_a_gap_and_no_change() -> None:
 @pytest.fixture
 def port() -> Iterator[int]:
     """Of a page whose Prometheus is away."""
-    config = replace(CONFIG, prometheus="127.0.0.1:1")
+    config = replace(CONFIG, prometheus="127.0.0.1:1", names=("monitor1",))
     with Server("127.0.0.1:0", config, lambda since: history.sight(config, since)) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server.server_port
@@ -117,6 +118,18 @@ def test_without_its_prometheus_it_says_so(port: int) -> None:
     assert "Prometheus at 127.0.0.1:1 does not answer" in html
     assert 'id="away-host"' in asked(port, "/runbook")[1]
     assert {asked(port, path)[0] for path in ("/?hours=0", "/?hours=x", "/../page.css")} == {404}
+
+
+def test_a_web_page_whose_name_resolves_to_the_monitor_reads_nothing(port: int) -> None:
+    def code(host: str, path: str = "/runbook") -> int:
+        with closing(HTTPConnection("127.0.0.1", port, timeout=60)) as door:
+            door.request("GET", path, headers={"Host": host})
+            return door.getresponse().status
+
+    own = ("localhost:9180", "Monitor1:9180", "10.0.0.31", "[::1]:80")
+    assert {code(host) for host in own} == {200}
+    foreign = ("other.example:9180", "127.0.0.1.example", "monitor1.example", "", "[]")
+    assert {code(host, path) for host in foreign for path in ("/", "/runbook")} == {403}
 
 
 def test_its_own_machine_alone_raises_an_alarm(
