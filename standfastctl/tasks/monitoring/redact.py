@@ -6,15 +6,21 @@ import base64
 import json
 import re
 from collections.abc import Iterable
+from itertools import chain
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from standfastctl.cluster.model import Alert, Cluster, Script
 from standfastctl.connect import authority
+from standfastctl.paths import PROJECT
+from standfastctl.tasks.identity.handout import PASSWORD
 
 GONE = "[removed]"
-SHORTEST = 8  # a command's argument of this many characters counts as a secret everywhere
-NAMED = r"(?:password|passwd|passphrase|secret|token|(?:api|access|secret)[_.-]?key|jaas\.config)"
+SHORTEST = 8  # an argument or a VALUE of this many characters counts as a secret everywhere
+NAMED = (
+    r"(?:password|passwd|passphrase|(?<!by)pass|pwd?|secret|token|credentials?"
+    r"|(?:api|access|secret|private|routing|service)[_.-]?key|jaas\.config)"
+)
 # The text that a pattern's group matches is kept.
 SHAPES = re.compile(
     "|".join(
@@ -26,29 +32,46 @@ SHAPES = re.compile(
             r"(\nExecStart=(?!\S+ \\\n|/opt/standfast/(?!bin/(?:python3|java) ))\S+ ).+",
             # A ? before an @ is in a password or begins a query, so both sides go.
             r'(://)[^\s/?]*\?[^\s/]*@[^\s"\\]*',
-            r"(://)(?:[^\s/:@]+:[^\s/]+|[^\s/:@]+)(?=@)",
+            r"(://)(?:[^\s/:@]*:[^\s/]+|[^\s/:@]+)(?=@)",
         )
     ),
     re.I,
 )
 # A webhook's key is in its path or query, and Debian 12's Alertmanager logs the URL when it fails.
 URL = re.compile(r'(\bhttps?://[^\s/?&"]+[/?&])[^\s"\\]+', re.I)
+# In a file of the user's: a quoted text or a whole word given to such a name, and a URL's password.
+VALUE = re.compile(
+    rf"""{NAMED}["']?[ ]*[=:][ ]*(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"'(\[]+)(?!\S))"""
+    r"|://[^\s/:@]*:([^\s/]+)@",
+    re.I,
+)
 COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the inventory
 
 
 def known(cluster: Cluster) -> set[str]:
-    """The inventory's secrets. Raises OSError where one cannot be read."""
+    """The secrets of the inventory and its files. Raises OSError where one cannot be read."""
     found = {login[-1] for sink in cluster.sinks.values() for login in sink.logins()}
     found |= {*cluster.passwords().values(), *of_alert(cluster.alert)}
     if cluster.security:
         found.add(authority.passphrase(cluster.security))
+        stores = cluster.security.authority.glob(f"*/{PASSWORD}")
+        found |= {file.read_text("utf-8", "replace").strip() for file in stores}
     commands = [cluster.alert.command, *(node.fence for node in cluster.nodes.values())]
     commands += [one.command for one in cluster.consumers.values() if isinstance(one, Script)]
     hook = urlsplit(cluster.alert.webhook)
     words = [word for command in commands for word in command[1:]]
     words += [hook.path.rpartition("/")[2], *hook.query.split("&")]
     values = {word.partition("=")[2] or word for word in words} - {*cluster.machines}
+    values |= {one[one.lastindex or 0] for text in _files(cluster) for one in VALUE.finditer(text)}
     return found - {""} | {v for v in values if len(v) >= SHORTEST and not v.endswith(".py")}
+
+
+def _files(cluster: Cluster) -> list[str]:
+    """The texts in which a user writes secrets: a script may log one without its name."""
+    paths = [cluster.path, *(monitor.alertmanager for monitor in cluster.monitors.values())]
+    for script in (one for one in cluster.consumers.values() if isinstance(one, Script)):
+        paths += [PROJECT / file for file in script.files]
+    return [path.read_text("utf-8", "replace") for path in paths if path and path.is_file()]
 
 
 def of_alert(alert: Alert) -> set[str]:
@@ -64,11 +87,17 @@ def of_alert(alert: Alert) -> set[str]:
 def redacted(text: str, secrets: Iterable[str]) -> str:
     """Remove the secrets, also JSON-escaped or URL-encoded, and whatever matches SHAPES or URL."""
     forms = {form for s in secrets for form in (s, json.dumps(s)[1:-1], quote(s, safe=""))}
-    for form in sorted(forms, key=len, reverse=True):
-        text = text.replace(form, GONE)
-    for shape in (SHAPES, URL):
-        text = shape.sub(lambda found: found[found.lastindex or 0] + GONE, text)
-    return text
+    # All are found in the original: a secret such as "password" would hide a shape's name.
+    spans = [found.span() for form in forms for found in re.finditer(re.escape(form), text)]
+    for found in chain(SHAPES.finditer(text), URL.finditer(text)):
+        spans.append((found.end(found.lastindex or 0), found.end()))
+    kept: list[str] = []
+    done = 0
+    for start, end in sorted(spans):
+        if start > done or not kept:
+            kept.append(text[done:start])
+        done = max(done, end)
+    return GONE.join([*kept, text[done:]])
 
 
 def in_tree(tree: Any, secrets: Iterable[str]) -> Any:

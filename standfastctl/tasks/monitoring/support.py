@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import sys
+import tarfile
 import time
 from dataclasses import asdict
 from pathlib import Path
@@ -31,11 +32,19 @@ SECONDS = 180.0  # for one command on a machine
 LINES = 200_000  # of a machine's journal: the latest
 UNITS = "-u 'kafka*' -u zookeeper -u 'standfast-*' -u 'consumer-*'"
 JOURNAL = "journalctl --quiet --no-pager --utc --output=short-iso-precise"
-# Of a script's set, take only the files that Standfast rendered: the code is the user's.
-RENDERED = (
-    r"'.*/(.*\.(service|nft)|(server|zookeeper|controller|consumer|producer)\.properties"
-    r"|(probe|guardian|collector|topics)\.toml)'"
-)
+# Print the files that Standfast rendered. Those of a script may have any name but these four, so a
+# consumer's set, which the inventory may have dropped since, is told by its unit.
+FILES = r"""
+for set in {sets}/*/current; do
+  unit="consumer-$(basename "${{set%/*}}").service"
+  names='(consumer|producer)\.properties|collector\.toml'
+  if [ -e "$set/$unit" ]; then names="$names|$unit"; else
+    names="$names|[^/]*\.(service|nft)|(server|zookeeper|controller)\.properties"
+    names="$names|(probe|guardian|topics)\.toml"
+  fi
+  find "$set/" -maxdepth 1 -regextype egrep -regex ".*/($names)" -perm -o=r \
+    -exec tail -v -n +1 {{}} +
+done"""
 ABOUT = f"""
 Begin with page.html, or with timeline.txt. status.json is from `standfastctl status --json`.
 Each machine's folder has the last {LINES:,} lines of its services (journal.log), the kernel's
@@ -47,11 +56,10 @@ warnings, its settings (files.txt), the notes of rolls, guardian and alarms, and
 def commands(since: float) -> dict[str, str]:
     """Return the commands to run on each machine, by the archive's file for their output."""
     journal = f"{JOURNAL} --since=@{since:.0f}"
-    files = f"find {SETS}/*/current/ -regextype egrep -regex {RENDERED} -perm -o=r"
     return {
         "journal.log": f"{journal} {UNITS} | tail -n {LINES}",
         "kernel.log": f"{journal} --priority=warning _TRANSPORT=kernel | tail -n {LINES}",
-        "files.txt": f"{files} -exec tail -v -n +1 {{}} +",
+        "files.txt": FILES.format(sets=SETS),
         "notes.txt": f"tail -v -n 1000 {ROLLS} {GUARDED} {ALERTS} 2>/dev/null; true",
         "metrics.prom": gather.METRICS,
         "machine.txt": "exec 2>&1; set -x; cat /etc/os-release /proc/loadavg /proc/meminfo;"
@@ -67,6 +75,8 @@ def main(since: str, into: str) -> int:
     cluster = connect.begin("support archive of")
     name = f"support-{cluster.name}-{time.strftime('%Y%m%d-%H%M%S')}"
     path = Path(into) if into else PROJECT / "build" / f"{name}.tar.gz"
+    if not _may_be_replaced(path):
+        connect.die(f"support: {path} is no support archive, and stays; name another: --into", 2)
     try:
         secrets = redact.known(cluster)
     except OSError as error:
@@ -77,6 +87,8 @@ def main(since: str, into: str) -> int:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with open(path, "wb", opener=lambda at, how: os.open(at, how, MODE)) as file:
+            if path.is_file():  # one that was there has kept its mode; not so /dev/stdout
+                os.fchmod(file.fileno(), MODE)
             file.write(tar_of(parts, time.time()))
     except OSError as error:
         connect.die(f"support: {path}: {error.strerror}; name another: --into")
@@ -84,6 +96,17 @@ def main(since: str, into: str) -> int:
     look = "it has names, addresses and what your own scripts logged: read it before you send it"
     print(f"standfast: {look}", file=sys.stderr)
     return 0
+
+
+def _may_be_replaced(path: Path) -> bool:
+    """Whether there is no file, an empty one as mktemp makes, or an earlier support archive."""
+    try:
+        if not path.is_file() or not path.stat().st_size:
+            return True
+        with tarfile.open(path) as tar:
+            return bool((first := tar.next()) and first.name.startswith("support-"))
+    except (OSError, EOFError, tarfile.TarError):
+        return False
 
 
 def texts(cluster: Cluster, since: float, secrets: set[str]) -> dict[str, str]:

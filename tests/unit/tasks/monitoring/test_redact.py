@@ -19,6 +19,9 @@ from tests.unit.inventory_base import PLAIN, loaded
         r"{\"token\": \"PLANTED\"}",
         "DB_SECRET='a PLANTED'",
         "SECRET_KEY=a PLANTED",
+        "DB_PASS=PLANTED",
+        "MYSQL_PWD: PLANTED",
+        "redis://:PLANTED@host",
         "Authorization: Token PLANTED",
         'ExecStart=python3 x.py -p "PLANTED$$"',
         "ExecStart=/opt/standfast/bin/python3 x.py -p PLANTED",
@@ -60,6 +63,20 @@ def test_the_inventorys_secrets_go_however_they_are_written(tmp_path: Path) -> N
     assert redact.redacted(text, secrets) == "kafka1" + f" {redact.GONE}" * 7
     tree = {"a": [{"fence": ["fence", "-p", "short"]}], "port": 1}
     assert redact.in_tree(tree, ()) == {"a": [{"fence": ["fence", redact.GONE]}], "port": 1}
+
+
+def test_a_secret_in_a_scripts_file_goes_wherever_it_is_logged(tmp_path, monkeypatch) -> None:
+    cluster = loaded(tmp_path, PLAIN)
+    (tmp_path / "secret").write_text("password")
+    (file,) = cluster.consumers["mine"].files
+    (tmp_path / file).write_text(
+        'DB_PASS=PLANTED1\nurl = "redis://:PLANTED2@host"\nAPI_KEY = "PLANTED 3"\n'
+        'token = os.environ["TOKEN"]\nsecret = None\n'
+    )
+    monkeypatch.setattr(redact, "PROJECT", tmp_path)
+    text = "PLANTED1 PLANTED2, PLANTED 3: os.environ None password=PLANTED4"
+    left = redact.redacted(text, redact.known(cluster)).replace(redact.GONE, "_")
+    assert left == "_ _, _: os.environ None _=_"
 
 
 def test_a_secret_that_cannot_be_read_stops_it(tmp_path: Path) -> None:
