@@ -93,11 +93,10 @@ def become_operator(of: Cluster) -> None:
     """
     os.environ[clients.IDENTITY] = ""
     if of.security:
-        from standfastctl.connect import (
-            authority,  # it loads cryptography, which nothing else here needs
-        )
+        # They load cryptography, which nothing else here needs.
+        from standfastctl.connect import authority, authority_upgrade
 
-        authority.move_identities(of.security.authority)
+        authority_upgrade.move_identities(of.security.authority)
         own = authority.operator(of)
         os.environ[clients.IDENTITY] = str(own) if of.tls else ""
 

@@ -124,5 +124,6 @@ class Operator:
         """Return the options that answer a task's questions, since there is no terminal."""
         if task == "replace":
             keys = (self.lab.plan.folder / "hostkeys" / f"{name}.pub" for name in self.destroyed)
-            return ["--off", f"--key={','.join(fingerprint(key.read_text()) for key in keys)}"]
+            known = ",".join(fingerprint(key.read_text()) for key in keys)
+            return ["--off", f"--key={known}"] if known else ["--off"]
         return ["--yes"] if task in ("rescue", "restore", "authority") else []

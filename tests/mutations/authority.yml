@@ -9,7 +9,7 @@ standfastctl/cluster/renewal/membership.py:
       text: names and cluster.name not in names
       becomes: "False"
     - why: A deploy would make a new authority for machines that have one.
-      text: return [lost] if held else []
+      text: return [Mismatch(KEY, what, folders.how_to_get(path))] if held else []
       becomes: return []
     - why: A first deploy would use another cluster's authority.
       text: if not held and not claimed and
@@ -23,6 +23,9 @@ standfastctl/cluster/renewal/membership.py:
 standfastctl/cluster/renewal/folder.py:
   tests: [tasks/identity/test_membership]
   without:
+    - why: An application named next would be handed the keys of the successor authorities.
+      text: name + APART if name in OURS else name
+      becomes: name
     - why: Two clusters would share one folder.
       text: if name != cluster.name
       becomes: if False

@@ -23,5 +23,5 @@ standfastctl/tasks/identity/handout.py:
   tests: [tasks/identity/test_identity]
   without:
     - why: An application that moved to a password would be handed a second login.
-      text: "        _withdraw_key(folder)"
+      text: "        _withdraw_key(name, folder)"
       becomes: "        pass"

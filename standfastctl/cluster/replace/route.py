@@ -134,7 +134,8 @@ def _partitions(
             "not fetched is lost. The rescue names the offsets, and asks"
         )
         which = ",".join(f"{topic}/{n}" for topic in last for n in last[topic]) if lost else "all"
-        rescue = f"standfastctl rescue --elect={which} --gone={','.join(empty.values())}"
+        gone = f" --gone={','.join(empty.values())}" if empty else ""
+        rescue = f"standfastctl rescue --elect={which}{gone}"
         return Loss(why, f"{rescue}; then {again}")
     if lost and not discard:
         why = f"every replica of {places(lost)} was destroyed: all records there are lost"

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from standfast import clients
 from standfast.servers import grants
 from standfastctl import connect
@@ -12,6 +14,15 @@ from standfastctl.verify.strangers import kept_out
 from tests.servers.security.conftest import PASSWORD, PATIENCE, converge, sent
 
 LETTERS, DENIED = "trades.dead-letter", "TOPIC_AUTHORIZATION_FAILED"
+
+
+@pytest.fixture(autouse=True)
+def as_before(secured):
+    """Other modules expect the ACLs of `running` alone."""
+    admin = connect.admin(secured)
+    before = grants.there(admin, 30)
+    yield
+    grants.remove(admin, set(grants.there(admin, 30)) - set(before), 30)
 
 
 def with_entry(cluster, name, **entry):

@@ -40,6 +40,7 @@ from standfastctl.connect import authority
 from standfastctl.paths import HOME
 from standfastctl.tasks.backup import archive
 from standfastctl.verify import __main__ as verify
+from standfastctl.verify import enforced
 from tests.unit.inventory_base import loaded
 from tests.unit.kafka_base import Kafka, until
 from tests.unit.releases import record, surface
@@ -217,6 +218,14 @@ def test_a_host_that_it_deployed_takes_a_deploy_of_the_same_inventory(release):
     sets = {"kafka1": file_sets(cluster, cluster.hosts["kafka1"], replace(ARTIFACTS, kafka=kafka))}
     assert deployed(seen).broker_ids == {1, 2, 3}
     assert refusals(cluster, sets, seen) == consent.needed(cluster, sets, seen, None) == []
+
+
+@later
+def test_none_of_its_acls_is_a_surplus(release):
+    (files,) = (one["files"] for one in stored("kafka1.json") if one["service"] == "topics")
+    there = list(plan.parse(files["topics.toml"], "topics.toml").grants)
+    found = enforced.findings(load(release / "inventory/lab.yml", release), "k", {"k": there})
+    assert there and {one.expected for one in found} <= {"enforced"}
 
 
 @later

@@ -247,7 +247,7 @@ references:
   - over: 'security: {authority: a, revoked: [operator]}'
     says: 'security.revoked[0]: operator is no application''s name'
   - over: '{applications: {old: {reads: [trades], password_file: /old}}, security: {authority: a, revoked: [old]}}'
-    says: 'security.revoked[0]: old has no certificate; put another password into /old'
+    says: 'security.revoked[0]: old has no certificate; put another password into /old, or delete or rename its entry to shut that name out'
   - over: 'consumers: {mine: {writes: [trade]}}'
     says: 'consumers.mine.writes[0]: trade is not one of `topics`; did you mean trades?'
   - over: 'applications: {billing: {reads: [trades, trades]}}'
