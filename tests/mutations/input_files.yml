@@ -53,6 +53,9 @@ consumers/standfast/feed/sources/options.py:
     - why: A ledger without checksums keeps the header that it began with.
       text: how = replace(how, header_line=line, delimiter=delimiter, documents=False)
       becomes: pass
+    - why: A pipe that ends after a stop does not count as read to its end.
+      text: self._pipe and bool(stop())
+      becomes: "False"
 
 consumers/standfast/feed/sources/rows.py:
   tests: [standfast/feed/test_saved_files]
@@ -60,3 +63,10 @@ consumers/standfast/feed/sources/rows.py:
     - why: A resumed feed sends the values that its earlier release would have.
       text: return map(_untidied, chain(left, rows))
       becomes: return chain(left, rows)
+
+consumers/standfast/feed/command.py:
+  tests: [standfast/feed/test_spooled_feed]
+  without:
+    - why: A feed that leaves rows of its input unread does not exit with 0.
+      text: bad or unread or
+      becomes: bad or

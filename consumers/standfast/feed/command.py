@@ -1,7 +1,7 @@
 """Send records that must not be lost: from a CSV or JSON-lines file, or a generator of trades.
 
-Exits with 0 only if two machines acknowledged every record and, with --ledger, the ledger on disk
-says so. Otherwise it says how many records were not acknowledged, and which.
+Exits with 0 only if the input was read to its end, the cluster acknowledged every record and, with
+--ledger, the ledger on disk says so. Otherwise it says which records were not acknowledged.
 
 With --spool, exit code 3 says that every record is spooled and some still wait for the cluster.
 The next run sends them, and so does `standfast spool DIR --drain`.
@@ -108,9 +108,9 @@ def run(args: argparse.Namespace) -> int:
             stack.enter_context(published(feed, args.metrics))
         progress = Progress(feed, args.progress, args.generate or None)
         bad = BadRows()
-        code, backlog = 0, feed.sent
+        code, backlog, left = 0, feed.sent, None
         try:
-            _send(feed, rows, args, stop, progress, bad, marks)
+            left = _send(feed, rows, args, stop, progress, bad, marks)
         except StandfastError as error:  # the feed cannot go on: what is missing is said below
             if error.what != feed.error:
                 print(f"standfast: {error}", file=sys.stderr)
@@ -119,8 +119,19 @@ def run(args: argparse.Namespace) -> int:
         missing = drained(feed, patience, stop, progress) if marks else feed.close()
         progress.close()
     spooled = _spooled(feed, backlog, marks.skipped, args.spool) if marks else {}
-    reported = _report(feed, missing, bad, bool(stop), args, spooled)
+    reported = _report(feed, missing, bad, bool(stop), source.unread, args, spooled)
+    if source.unread and (stop or not code):
+        print(f"standfast: {source.name}: {_unread(left, args)}", file=sys.stderr)
     return code or reported
+
+
+def _unread(left: Row | None, args: argparse.Namespace) -> str:
+    """Say how to send the rest of an input. `left` is its first unsent row, if that is known."""
+    what = f"stopped before line {left.line or left.sequence}" if left else "stopped before its end"
+    if args.ledger or args.spool:
+        option = "--resume in place of --again" if args.again else "--resume"
+        return f"{what}: keep the input, and run again with {option}"
+    return f"{what}: keep the input, and send the rest apart; --resume needs --ledger or --spool"
 
 
 def _spooled(feed: Feed, backlog: int, skipped: int, folder: Path) -> dict[str, object]:
@@ -141,12 +152,15 @@ def _send(
     progress: Progress,
     bad: BadRows,
     marks: Bookmarks | None,
-) -> None:
-    """Send each row that is not acknowledged yet, at the rate asked for."""
+) -> Row | None:
+    """Send each row that is not acknowledged yet, at the rate asked for.
+
+    Returns the row before which a signal or --seconds stopped it, or None.
+    """
     began, backlog = time.monotonic(), feed.sent
     for row in rows:
         if stop or (args.seconds and time.monotonic() - began >= args.seconds):
-            return
+            return row
         try:
             if row.problem is None and marks:
                 feed.send(row.key, row.value, event_time=row.event_time, bookmark=marks.current)
@@ -163,6 +177,7 @@ def _send(
             while not stop and (left := due - time.monotonic()) > 0.001:
                 time.sleep(min(left, 0.2))
                 progress.show()
+    return None
 
 
 def _report(
@@ -170,6 +185,7 @@ def _report(
     missing: Ranges,
     bad_rows: BadRows,
     stopped: bool,
+    unread: bool,
     args: argparse.Namespace,
     spooled: dict[str, object],
 ) -> int:
@@ -187,6 +203,7 @@ def _report(
         "bad_row_sequences": bad.pairs(),
         "bad_row_lines": bad_lines.pairs(),
         "stopped": stopped,
+        "unread_rows": unread,
         **feed.pauses.summary(),
         **spooled,
     }
@@ -218,6 +235,6 @@ def _report(
         if wrong:
             said = what.format(wrong.text())
             print(f"standfast: feed: {len(wrong)} {said}", file=sys.stderr)
-    if bad or feed.error or feed.lost():
+    if bad or unread or feed.error or feed.lost():
         return 1
     return (WAITING if spooled else 1) if missing else 0

@@ -44,16 +44,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 @dataclass
 class Source:
-    """An open source. `name` is for messages, `label` is what a ledger calls it."""
+    """An open source. `name` is for messages, `label` is what a ledger calls it.
+
+    `unread`: it is a file or a pipe, and its rows were not taken to their end.
+    """
 
     name: str
     label: str
     _rows: Iterator[Row]
+    unread: bool = False
+    _pipe: bool = False
 
     def rows(self, ledger: Ledger | None, stop: Callable[[], object]) -> Iterator[Row]:
         """Return the rows that `ledger` lacks. Raises UserError if it is another source's."""
-        rows = self._rows if ledger is None else unsent(self._rows, ledger, self.name, stop)
+        rows = self._all(stop)
+        rows = rows if ledger is None else unsent(rows, ledger, self.name, stop)
         return filterfalse(attrgetter("skipped"), rows)
+
+    def _all(self, stop: Callable[[], object]) -> Iterator[Row]:
+        yield from self._rows
+        self.unread = self._pipe and bool(stop())  # Ctrl-C ends the pipe's writer too
 
 
 @contextmanager
@@ -76,7 +86,7 @@ def opened(args: argparse.Namespace) -> Iterator[Source]:
             how = replace(how, header_line=line, delimiter=delimiter, documents=False)
     with open_file(path) as file:
         read = from_csv.rows if args.csv else from_json.rows
-        yield Source(path, label, read(file, path, how))
+        yield Source(path, label, read(file, path, how), unread=True, _pipe=not file.seekable())
 
 
 def _reading(args: argparse.Namespace) -> Reading:

@@ -460,3 +460,11 @@ def test_a_ledger_without_the_empty_column_goes_on_without_it(tmp_path):
     assert records(read("a,b,\n1,2,\n3,4,\n", ledger=ledger)) == [(2, '{"a": "3", "b": "4"}')]
     with pytest.raises(UserError, match="is not what was sent"):
         read("a,b,\n1,9,\n3,4,\n", ledger=ledger)
+
+
+def test_a_pipe_that_ends_after_a_stop_may_have_been_cut_short(monkeypatch):
+    for stopped in (False, True):
+        monkeypatch.setattr("sys.stdin", SimpleNamespace(buffer=Pipe([b"{}\n"], False)))
+        with opened(arguments("--json", "-")) as source:
+            assert len(list(source.rows(None, stopped.__bool__))) == 1
+        assert source.unread == stopped

@@ -16,6 +16,7 @@ from standfast import clients
 from standfast.__main__ import main
 from standfast.errors import Failure, UserError
 from standfast.feed import Feed, KeyReused, RecordRefused, SpoolFull, command
+from standfast.feed.sources import from_csv
 from standfast.ranges import Ranges
 from standfast.spool import frames
 from standfast.spool.state import SpoolState, read_state
@@ -262,3 +263,41 @@ def test_drain_sends_what_waits_and_reports_damage(down, tmp_path, capsys):
     assert [n for n, _ in log(down)] == [1, 3]
     assert main(drain) == 0
     assert main(["spool", str(tmp_path)]) == 2
+
+
+def stop_at(monkeypatch, sequence):
+    """SIGTERM arrives while the command reads this row of a CSV."""
+    read = from_csv.rows
+
+    def rows(*given):
+        for row in read(*given):
+            if row.sequence == sequence:
+                signal.raise_signal(signal.SIGTERM)
+            yield row
+
+    monkeypatch.setattr(from_csv, "rows", rows)
+
+
+@pytest.mark.parametrize("kept", ["--ledger", "--spool"])
+def test_a_stop_before_the_end_of_a_file_fails_and_names_resume(broker, tmp_path, capsys, kept):
+    (tmp_path / "in.csv").write_text("n\n1\n2\n3\n4\n5\n")
+    line = ["feed", "--bootstrap", broker.bootstrap, "--topic=trades", f"--csv={tmp_path}/in.csv"]
+    line += [kept, str(tmp_path / "kept"), "--summary"]
+    # The second stop comes while the rows of the first run are compared.
+    for row, more, place in ((4, [], "line 5"), (1, ["--resume"], "its end")):
+        with pytest.MonkeyPatch.context() as patch:
+            stop_at(patch, row)
+            assert main([*line, *more]) == 1
+        said = capsys.readouterr()
+        assert f"stopped before {place}: keep the input, and run again with --resume" in said.err
+        assert json.loads(said.out)["unread_rows"]
+    assert main([*line, "--resume"]) == 0
+    assert {n for n, _ in log(broker)} == {1, 2, 3, 4, 5}
+
+
+def test_seconds_cut_a_file_short_but_not_the_generator(broker, tmp_path, capsys):
+    (tmp_path / "in.json").write_text("{}\n")
+    line = ["feed", "--bootstrap", broker.bootstrap, "--topic=trades", "--seconds=1e-12"]
+    assert main([*line, "--generate=5"]) == 0
+    assert main([*line, f"--json={tmp_path}/in.json"]) == 1
+    assert "stopped before line 1: keep the input, and send the rest" in capsys.readouterr().err
