@@ -82,3 +82,6 @@ consumers/standfast/feed/bookmarks.py:
     - why: An input is not resumed through a spool if its spooled rows have changed.
       text: place != f"{count} {check}"
       becomes: 'False'
+    - why: A bookmark is saved before the spool's checkpoint drops it.
+      text: len(self._latest) < BOOKMARKS and
+      becomes: ''

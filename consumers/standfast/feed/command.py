@@ -97,7 +97,9 @@ def run(args: argparse.Namespace) -> int:
             if args.spool is None:
                 feed.check()
             else:
-                marks = Bookmarks({} if args.again else feed.bookmarks(), source.name, args.resume)
+                marks = Bookmarks(
+                    args.spool, feed.bookmarks(), source.name, args.resume, args.again
+                )
                 rows = marks.unspooled(rows, stop.__bool__)
         except StandfastError:
             feed.close(0)

@@ -8,6 +8,8 @@ import signal
 import subprocess
 import sys
 import threading
+from hashlib import blake2b
+from zlib import crc32
 
 import pytest
 from confluent_kafka import KafkaError
@@ -248,6 +250,26 @@ def test_an_input_is_spooled_once_and_the_next_one_too(down, tmp_path, capsys, m
     down.up(True)
     assert spool("a", "--again", "--drain=20") == 0
     assert [json.loads(value)["n"] for _, value in log(down)] == list("abcdea")
+
+
+def test_inputs_beyond_the_checkpoints_bookmarks_are_remembered(broker, tmp_path, capsys):
+    with feed(broker, tmp_path / "s") as earlier:  # as the releases left a spool after 100 files
+        for n in range(100):
+            value = b'{"n": "%d"}' % n
+            source = blake2b(value, digest_size=16).hexdigest()
+            earlier.send(None, value, bookmark=(source, f"1 {crc32(value)}"))
+    for rows, option in (
+        (["new"], "--again"), ([0], "--resume"), ([0, "more"], "--resume"), ([1], "--resume"),
+        ([0, "more"], "--resume"),
+    ):  # fmt: skip
+        assert run(broker, tmp_path, rows, option) == 0
+    assert run(broker, tmp_path, [1]) == 2
+    assert [json.loads(value)["n"] for _, value in log(broker)[100:]] == ["new", "more"]
+
+    (tmp_path / "s/inputs.sqlite").write_bytes(b"damaged" * 100)
+    assert run(broker, tmp_path, [1], "--resume") == 2
+    assert "inputs.sqlite: cannot read or save" in capsys.readouterr().err
+    assert len(log(broker)) == 102
 
 
 def test_drain_sends_what_waits_and_reports_damage(down, tmp_path, capsys):
