@@ -36,6 +36,9 @@ consumers/standfast/feed/sources/from_json.py:
     - why: NaN is not sent as JSON.
       text: "if self._constant:"
       becomes: "if False:"
+    - why: A key that is a number keeps its digits.
+      text: row.key, written.encode()
+      becomes: row.key, row.key
     - why: An array that breaks off is no complete file.
       text: if depth or arrays
       becomes: if False
@@ -61,7 +64,7 @@ consumers/standfast/feed/sources/rows.py:
   tests: [standfast/feed/test_saved_files]
   without:
     - why: A resumed feed sends the values that its earlier release would have.
-      text: return map(_untidied, chain(left, rows))
+      text: return _in_form(form, chain(left, rows))
       becomes: return chain(left, rows)
 
 consumers/standfast/feed/command.py:

@@ -71,6 +71,9 @@ class _Parser:
                 if key in (None, ""):
                     raise ValueError(f"has no {how.key!r} to be its key")
                 row.key = (key if isinstance(key, str) else json.dumps(key)).encode()
+                if isinstance(key, float | list | dict) or key == 0:  # 0 may be written -0
+                    written = _key_text(_field(_with_digits(text), how.key))
+                    row.rounded_key, row.key = row.key, written.encode()
             if self._constant:
                 raise ValueError(f"has {self._constant}, which is not JSON: write null or a text")
             if how.event_time is not None:
@@ -83,6 +86,22 @@ class _Parser:
         except (ValueError, RecursionError) as error:
             row.problem = f"{self._name}:{row.line or row.sequence}: {reason(error, how)}"
         return True
+
+
+class _Digits(str):
+    """A JSON number as it is written."""
+
+
+_with_digits = json.JSONDecoder(parse_int=_Digits, parse_float=_Digits).decode
+
+
+def _key_text(key: object) -> str:
+    """As `json.dumps`, but 12.50 stays 12.50."""
+    if isinstance(key, list):
+        return f"[{', '.join(map(_key_text, key))}]"
+    if isinstance(key, dict):
+        return "{" + ", ".join(f"{json.dumps(n)}: {_key_text(v)}" for n, v in key.items()) + "}"
+    return key if isinstance(key, _Digits) else json.dumps(key)
 
 
 def _field(content: dict[str, Any], wanted: str) -> Any:

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
     from standfast.feed.ledger import Ledger
 
+    Form = Callable[["Row"], tuple[bytes | None, bytes | None]]
+
 SAME = (
     "--resume needs the same lines in the same places, and the same options. Releases before 1.0"
     " read every CSV as with --header-line 1 --delimiter ,"
@@ -57,7 +59,8 @@ class Row:
     `line` and `last_line`: where it stands in the file; 0 where `sequence` is its line.
 
     A ledger of an earlier release may hold a row that is `skipped` or has a problem, or hold its
-    `untidied` value. So these rows keep their key and value, for the ledger's checksums.
+    `untidied` value, or its `rounded_key` (12.5 for 12.50). So these rows keep their key and value,
+    for the ledger's checksums.
     """
 
     sequence: int
@@ -70,6 +73,15 @@ class Row:
     last_line: int = 0
     skipped: bool = False
     untidied: bytes | None = None
+    rounded_key: bytes | None = None
+
+
+# A row's key and value as this release sends them, and as ever earlier ones did.
+FORMS: tuple[Form, ...] = (
+    lambda row: (row.key, row.value),
+    lambda row: (row.rounded_key or row.key, row.value),
+    lambda row: (row.rounded_key or row.key, row.untidied or row.value),
+)
 
 
 def generated(seed: int, number: int) -> Iterator[Row]:
@@ -113,8 +125,7 @@ def unsent(
     rows = _counted(rows) if ledger.counts_rows else rows
     last = ledger.acknowledged.last() or 0
     left: list[Row] = []
-    checks: Counter[int] = Counter()
-    untidied: Counter[int] = Counter()
+    checks = {form: Counter[int]() for form in (FORMS if ledger.version > 1 else FORMS[-1:])}
     row = Row(0)
     while row.sequence < last:
         if stop():
@@ -124,28 +135,27 @@ def unsent(
             raise UserError(name, f"{what}: {SAME}")
         row = found
         if row.sequence in ledger.acknowledged:
-            checks[row.sequence // BLOCK] += checksum(row.sequence, row.key, row.value)
-            untidied[row.sequence // BLOCK] += checksum(
-                row.sequence, row.key, row.untidied or row.value
-            )
+            for form, sums in checks.items():
+                sums[row.sequence // BLOCK] += checksum(row.sequence, *form(row))
         else:
             left.append(row)
     blocks = sorted(ledger.checks) if ledger.version > 1 else []
-    changed = [block for block in blocks if checks[block] != ledger.checks[block]]
-    if ledger.version > 1 and not changed:
-        return chain(left, rows)
-    if all(untidied[block] == ledger.checks[block] for block in blocks):
-        return map(_untidied, chain(left, rows))
-    block = next((one for one in changed if untidied[one] != ledger.checks[one]), changed[0])
+    block = 0  # up to which the best form fits
+    for form, sums in checks.items():
+        changed = [one for one in blocks if sums[one] != ledger.checks[one]]
+        if not changed:
+            return _in_form(form, chain(left, rows))
+        block = max(block, changed[0])
     first, end = max(1, block * BLOCK), min(last, block * BLOCK + BLOCK - 1)
     what = f"a row from {first} to {end} is not what was sent before under its number"
     raise UserError(name, f"{what}: {SAME}")
 
 
-def _untidied(row: Row) -> Row:
-    """Go on as the ledger began: a row that is sent twice must have the same value both times."""
-    row.value = row.untidied or row.value
-    return row
+def _in_form(form: Form, rows: Iterator[Row]) -> Iterator[Row]:
+    """Go on as the ledger began: a row that is sent twice must be the same both times."""
+    for row in rows:
+        row.key, row.value = form(row)
+        yield row
 
 
 def _counted(rows: Iterator[Row]) -> Iterator[Row]:

@@ -71,6 +71,22 @@ def test_a_key_that_is_no_text_is_json() -> None:
     assert [row.key for row in rows] == [b"true", b'{"a": 1}', b"7"]
 
 
+@pytest.mark.parametrize(
+    "key", [b"12.50", b"1e999", b"-0", b"false", b"0.10000000000000001", b'{"a": [1.10, "1.10"]}']
+)
+def test_a_keys_numbers_keep_their_digits(key: bytes) -> None:
+    assert lines(b'{"k": %s}' % key, "k")[0].key == key
+
+
+@pytest.mark.parametrize(("sent", "rest"), [(b"12.5", b"7.1"), (b"12.50", b"7.10")])
+def test_a_ledger_goes_on_with_the_keys_that_it_began_with(sent: bytes, rest: bytes) -> None:
+    noted = Ledger("f", "t", "rows", version=2)
+    noted.acknowledged |= Ranges([(1, 1)])
+    noted.checks[0] += checksum(1, sent, b'{"k": 12.50}')
+    rows = lines(b'{"k": 12.50}\n{"k": 7.10}\n', "k")
+    assert [row.key for row in sources.unsent(iter(rows), noted, "in.json")] == [rest]
+
+
 def test_a_json_line_is_sent_as_it_is() -> None:
     (row,) = lines(b'{"k" : 7,  "n": 1.10}\r\n', "k")
     assert (row.key, row.value) == (b"7", b'{"k" : 7,  "n": 1.10}')
