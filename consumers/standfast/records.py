@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from json.encoder import encode_basestring_ascii as quoted
 from operator import methodcaller
 from struct import Struct
 from typing import TYPE_CHECKING
+
+from standfast.errors import UserError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -33,7 +36,9 @@ _LENGTH = Struct(">Q").pack
 Place = tuple[str, int]  # topic, partition
 LARGEST = 2**63 - 1
 LARGEST_RECORD = 104_857_600  # bytes: no inventory lets a topic take more
-LONGEST_FEED = 200  # characters of a feed's id
+LONGEST_FEED = 1000  # bytes of a feed's id: it must fit an entry of PostgreSQL's index
+LONGEST_NAME = 800  # bytes of the name with which it begins
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]").search
 
 
 @dataclass(slots=True)
@@ -117,6 +122,14 @@ def of_feed(messages: Iterable[Message], feed: str) -> Iterator[tuple[Message, i
         headers = dict(headers_of(message)[0])  # none where a name is no UTF-8: not the feed's
         if headers.get(FEED_HEADER) == feed.encode():
             yield message, int(headers[SEQUENCE_HEADER] or b"-1")
+
+
+def check_feed_name(name: str) -> None:
+    """Raise UserError if a sink would not store a feed id that begins with `name`."""
+    raw = f"{name}-".encode(errors="surrogatepass")
+    if len(raw) > LONGEST_NAME + 1 or _feed(raw) is None:
+        what = f"must be text of at most {LONGEST_NAME} bytes without control characters"
+        raise UserError("the feed's name", f"{what}, is {name!r:.80}: choose another")
 
 
 def content_hash(key: bytes | None, value: bytes | None, headers: Headers) -> bytes:
@@ -206,7 +219,7 @@ def _feed(value: bytes | None) -> str | None:
     if not value or len(value) > LONGEST_FEED:
         return None
     try:
-        text = value.decode("ascii")
+        text = value.decode()
     except UnicodeDecodeError:
         return None
-    return text if text.isprintable() else None
+    return None if _CONTROL(text) else text

@@ -31,7 +31,7 @@ from standfast.feed.pauses import Pauses
 from standfast.feed.pump import Callbacks, Pump
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
-from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
+from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER, check_feed_name
 from standfast.spool import aside
 from standfast.spool.frames import pack_headers
 from standfast.spool.spool import Receipt, Spool, TooLarge
@@ -93,6 +93,7 @@ class Feed:
 
         Raises UserError for settings, a ledger or a spool that would not do.
         """
+        check_feed_name(name)
         self.settings = dict(settings or clients.default_settings("producer"))
         clients.refuse_risky(self.settings, accept_risk)
         self.topic, self.drain, self._stop = topic, drain, stop

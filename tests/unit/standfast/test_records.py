@@ -49,7 +49,7 @@ def test_a_message_becomes_a_record_with_what_its_headers_say() -> None:
         [("standfast-feed", b"feed-1"), ("standfast-sequence", b"99999999999999999999")],
         [("standfast-feed", b"feed\0"), ("standfast-sequence", b"1")],
         [("standfast-feed", b"\xff"), ("standfast-sequence", b"1")],
-        [("standfast-feed", b"x" * 300), ("standfast-sequence", b"1")],
+        [("standfast-feed", b"x" * 1001), ("standfast-sequence", b"1")],
         [("standfast-feed", None), ("standfast-sequence", None)],
     ],
 )

@@ -20,6 +20,7 @@ from standfast.errors import Failure, UserError
 from standfast.feed import Feed, KeyReused, RecordRefused, SpoolFull, command
 from standfast.feed.sources import from_csv
 from standfast.ranges import Ranges
+from standfast.records import record_of
 from standfast.spool import frames
 from standfast.spool.state import SpoolState, read_state
 from tests.unit.kafka_base import Kafka, until
@@ -220,6 +221,21 @@ def test_wrong_use_is_refused(broker, tmp_path):
         with pytest.raises(UserError, match="needs a spool"):
             plain.wait_spooled()
         assert plain.spool_state() is None
+
+
+@pytest.mark.parametrize("name", ["zürich", "東京\u3000一", "x" * 800], ids=["ü", "blank", "long"])
+def test_a_sink_gets_the_id_of_every_name_that_a_feed_takes(broker, name):
+    with feed(broker, None, name=name) as named:
+        named.send(None, b"v")
+    stored = record_of(broker.log("trades")[0])
+    assert (stored.feed, stored.sequence) == (named.id, 1)
+
+
+@pytest.mark.parametrize("name", ["a\nb", "\udcff", "ü" * 401], ids=["line", "bytes", "long"])
+def test_another_name_is_refused(broker, tmp_path, name):
+    with pytest.raises(UserError, match="the feed's name"):
+        feed(broker, tmp_path / "s", name=name)
+    assert not (tmp_path / "s").exists()
 
 
 # --- The commands ---
