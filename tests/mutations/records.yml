@@ -177,3 +177,13 @@ consumers/standfast/collect/dead_letters.py:
     - why: One that is too large for its topic goes there without its value.
       text: self._produce(record, reason, without + 1)
       becomes: pass
+
+consumers/standfast/sinks/judging.py:
+  tests: [standfast/sinks/test_sinks]
+  without:
+    - why: A record that differs in a header of its own is not hidden as a repeat.
+      text: if not pair[0].startswith("standfast-")
+      becomes: if False
+    - why: The resend of a record that clashed is a repeat.
+      text: (number, record.sha256) in others or
+      becomes: ''

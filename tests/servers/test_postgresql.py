@@ -22,14 +22,21 @@ import pytest
 from standfast.__main__ import main
 from standfast.collect.try_sink import attempt
 from standfast.errors import Failure
-from standfast.records import Record
+from standfast.records import LONGEST_FEED, Record
 from standfast.sinks import postgresql, schema
 from standfast.sinks.base import Raced, Refused, TooSlow, Unavailable
 from standfast.sinks.judging import Written
 from standfast.sinks.postgresql import PostgresSink
 from standfastctl.cluster.files import readback
 from tests.unit.standfast.collect.test_config import GOOD
-from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, record, version_1
+from tests.unit.standfast.sinks.sinks_base import (
+    FORWARDED,
+    FORWARDED_MARKED,
+    FOUND,
+    MARKED,
+    record,
+    version_1,
+)
 
 NOBODY = 65534  # PostgreSQL does not run as root
 Connect = dict[str, Any]
@@ -102,6 +109,15 @@ def test_several_collectors_bring_version_1_to_this_one_while_an_old_one_writes(
     old.close()
     for sink in [reader, *ours]:
         sink.close()
+
+
+def test_repeats_are_told_by_the_headers_too_and_the_longest_id_fits(database: Connect) -> None:
+    sink = PostgresSink(database, "archive", "kafka1")
+    for one in FORWARDED:
+        sink.write([one])
+    assert sink._execute(FOUND, ()) == FORWARDED_MARKED
+    assert sink.write([record(9, sequence=1, feed=os.urandom(LONGEST_FEED // 2).hex())]).new == 1
+    sink.close()
 
 
 def test_collectors_that_start_at_once_make_the_tables_once(database: Connect) -> None:

@@ -10,6 +10,8 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from contextlib import AbstractContextManager, nullcontext
+from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from standfast.errors import UserError
@@ -110,9 +112,8 @@ class Sink(ABC):
         """
 
     @abstractmethod
-    def _first_of_feed(
-        self, feed: str, topic: str, sequences: list[int]
-    ) -> Iterable[tuple[int, bytes | None, bytes | None]]: ...
+    def _first_of_feed(self, feed: str, topic: str, sequences: list[int]) -> Iterable[Row]:
+        """Return sequence, key, value and headers of the first record with each of the numbers."""
 
     @abstractmethod
     def _failure(self, error: Exception) -> Exception:
@@ -255,7 +256,9 @@ class Sink(ABC):
 
     def _store(self, records: list[Record], canaries: list[Record]) -> Written:
         now = _now()
-        judged = judge(records, self._hashes(records), self._numbers(records))
+        hashes = self._hashes(records)
+        numbers = self._numbers([r for r in records if r.id not in hashes] if hashes else records)
+        judged = judge(records, hashes, numbers, self._clashed(numbers))
         rows = Records(judged.rows, now, self.host)
         if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows):
             # After a takeover the old and the new owner read the same records for a moment.
@@ -283,10 +286,17 @@ class Sink(ABC):
             if r.feed is not None and r.sequence is not None:
                 wanted.setdefault((r.feed, r.topic), []).append(r.sequence)
         return {
-            (feed, topic, sequence): (key, value)
+            (feed, topic, sequence): (key, value, headers)
             for (feed, topic), sequences in wanted.items()
-            for sequence, key, value in self._first_of_feed(feed, topic, sequences)
+            for sequence, key, value, headers in self._first_of_feed(feed, topic, sequences)
         }
+
+    def _clashed(self, numbers: Iterable[Number]) -> Iterator[tuple[Number, bytes]]:
+        for (feed, topic), of_feed in groupby(sorted(numbers), itemgetter(0, 1)):
+            sequences = [sequence for _, _, sequence in of_feed]
+            span = sequences[0], sequences[-1]
+            for sequence, digest in self._execute(schema.CLASHED, (feed, topic, *span)):
+                yield (feed, topic, sequence), bytes(digest)
 
     def _canaries(self, canaries: list[Record], now: int) -> None:
         rows = [canary(r, now, self.consumer, self.host) for r in canaries]

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from standfast.records import Record, headers_json
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from standfast.records import Key, Record
+    from standfast.records import Key
 
 
 @dataclass(slots=True)
@@ -30,7 +33,7 @@ class Judged:
     written: Written = field(default_factory=Written)
 
 
-Content = tuple[bytes | None, bytes | None]
+Content = tuple[bytes | None, bytes | None, str]  # key, value, and headers as a sink stores them
 Number = tuple[str, str, int]  # feed, topic, sequence
 
 
@@ -38,13 +41,16 @@ def judge(
     batch: Iterable[Record],
     hashes: Mapping[Key, bytes],
     numbers: Mapping[Number, Content],
+    clashed: Iterable[tuple[Number, bytes]] = (),
 ) -> Judged:
     """Sort the records of a batch by what is to be done with them.
 
-    `hashes`: the content hash of each key of the batch that is stored. `numbers`: key and value
-    of each (feed, topic, sequence) of the batch that is stored as a first.
+    `hashes`: the content hash of each key of the batch that is stored. `numbers`: the content
+    of each (feed, topic, sequence) of the batch that is stored as a first. `clashed`: the hashes of
+    the other contents that are stored under these.
     """
-    stored, known = dict(hashes), dict(numbers)
+    stored, others = dict(hashes), set(clashed)
+    known: dict[Number, Content | Record] = dict(numbers)
     result = Judged()
     written = result.written
     for record in batch:
@@ -58,13 +64,24 @@ def judge(
         stored[key] = record.sha256
         repeat = 0
         if record.feed is not None and record.sequence is not None:
-            content = (record.key, record.value)
-            first = known.setdefault((record.feed, record.topic, record.sequence), content)
-            if first is not content:
-                repeat = 1 if first == content else 2
+            number = record.feed, record.topic, record.sequence
+            if (first := known.setdefault(number, record)) is not record:
+                same = (number, record.sha256) in others or _compared(first) == _compared(record)
+                repeat = 1 if same else 2
+                others.add((number, record.sha256))
         result.rows.append((record, repeat))
         written.new += 1
         written.repeats += repeat == 1
         if repeat == 2:
             written.clashes.append(record)
     return result
+
+
+def _compared(of: Content | Record) -> object:
+    """Key, value and the sender's own headers. Standfast's may differ in a repeat: a resumed feed
+    gives a row without an event time a new one, and a replay adds a header.
+    """
+    key, value, text = (
+        (of.key, of.value, headers_json(of.headers)) if isinstance(of, Record) else of
+    )
+    return key, value, [pair for pair in json.loads(text) if not pair[0].startswith("standfast-")]

@@ -36,7 +36,7 @@ MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at 
 # One look into the index for each number. With `sequence = ANY (…)`, and a feed that its statistics
 # do not know yet, the planner reads all records of that feed for each batch. LIMIT forbids that.
 FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
-    SELECT sequence, key, value FROM records
+    SELECT sequence, key, value, headers::text FROM records
     WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
 
 
@@ -236,9 +236,7 @@ class PostgresSink(Sink):
             return False
         return True
 
-    def _first_of_feed(
-        self, feed: str, topic: str, sequences: list[int]
-    ) -> Iterable[tuple[int, bytes | None, bytes | None]]:
+    def _first_of_feed(self, feed: str, topic: str, sequences: list[int]) -> Iterable[Row]:
         array = f"{{{','.join(map(str, sequences))}}}"  # as text: the driver checks each list item
         return self._execute(FIRST_OF_FEED, (array, feed, topic))
 

@@ -72,6 +72,9 @@ TABLES = (
 # Upgrades version 1's tables, in one transaction. Version 1 counted a feed's number across all
 # topics, so it marked copies in another topic as repeats. They are repeats no more.
 _SAME = "r.feed = records.feed AND r.topic = records.topic AND r.sequence = records.sequence"
+# The headers of a row without its event time, which a resumed feed may have changed.
+_TIMELESS = """replace({0}.headers,
+    '"standfast-event-time", "' || coalesce(CAST({0}.event_time AS TEXT), '') || '"', '')"""
 FROM_VERSION_1 = (
     "DROP INDEX records_of_feed",
     OF_FEED,
@@ -82,7 +85,9 @@ FROM_VERSION_1 = (
                 < (records.topic_id, records.partition, records."offset"))""",
     f"""UPDATE records SET repeat = CASE WHEN EXISTS (SELECT 1 FROM records AS r
         WHERE {_SAME} AND r.repeat = 0 AND r.key IS NOT DISTINCT FROM records.key
-            AND r.value IS NOT DISTINCT FROM records.value) THEN 1 ELSE 2 END
+            AND r.value IS NOT DISTINCT FROM records.value
+            AND ({_TIMELESS.format("r")} = {_TIMELESS.format("records")}
+                OR records.headers LIKE '%"standfast-replayed"%')) THEN 1 ELSE 2 END
         WHERE repeat <> 0""",
     "ALTER TABLE dead_letters ADD COLUMN whole {int} NOT NULL DEFAULT 0",
     "UPDATE dead_letters SET whole = 1 WHERE substr(reason, 1, 10) <> 'too large:'",
@@ -110,6 +115,9 @@ NOTED = "SELECT version FROM standfast_schema"
 ANY = "SELECT key, value, headers, feed, sequence, sha256 FROM records LIMIT 1"
 HASHES = """SELECT "offset", sha256 FROM records
     WHERE topic_id = ? AND partition = ? AND "offset" BETWEEN ? AND ?"""
+# `repeat <> 0` is for the index records_repeated. Beyond the limit, a repeat is stored as a clash.
+CLASHED = """SELECT sequence, sha256 FROM records WHERE feed = ? AND topic = ?
+    AND sequence BETWEEN ? AND ? AND repeat <> 0 AND repeat = 2 LIMIT 50000"""
 # A note with another timestamp than the record at its offset is of one that the log has lost.
 DEAD = """SELECT timestamp_ms FROM dead_letters
     WHERE topic_id = ? AND partition = ? AND "offset" = ?"""

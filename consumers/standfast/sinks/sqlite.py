@@ -113,12 +113,10 @@ class SqliteSink(Sink):
         assert self._connection is not None
         return self._connection.executemany(query, rows).rowcount
 
-    def _first_of_feed(
-        self, feed: str, topic: str, sequences: list[int]
-    ) -> Iterable[tuple[int, bytes | None, bytes | None]]:
+    def _first_of_feed(self, feed: str, topic: str, sequences: list[int]) -> Iterable[Row]:
         return self._execute(
-            "SELECT sequence, key, value FROM records WHERE feed = ? AND topic = ? AND repeat = 0 "
-            "AND sequence IN (SELECT value FROM json_each(?))",
+            "SELECT sequence, key, value, headers FROM records WHERE feed = ? AND topic = ? "
+            "AND repeat = 0 AND sequence IN (SELECT value FROM json_each(?))",
             (feed, topic, json.dumps(sequences)),
         )
 

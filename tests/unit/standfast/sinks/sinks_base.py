@@ -54,3 +54,16 @@ def record(offset: int, value: bytes = b"v", sequence: int | None = None, **more
     made = Record("id-1", "trades", 0, offset, b"k", value, [], 1, None, feed, sequence, b"")
     made = replace(made, **more)  # type: ignore[arg-type]
     return replace(made, sha256=content_hash(made.key, made.value, made.headers))
+
+
+def forwarded(offset: int, desk: bytes, event_time: int = 5) -> Record:
+    """One of the records that a program made from one, keeping the feed's headers."""
+    headers = [("standfast-event-time", b"%d" % event_time), ("desk", desk)]
+    return record(offset, b"a", 1, headers=headers, feed="zürich-1", event_time=event_time)
+
+
+# Two records, then each of them again: the first from a resumed feed, with a new event time.
+FORWARDED = (
+    forwarded(0, b"\xff"), forwarded(1, b"fx"), forwarded(2, b"\xff", 6), forwarded(3, b"fx"),
+)  # fmt: skip
+FORWARDED_MARKED = [("trades", 0, 0), ("trades", 1, 2), ("trades", 2, 1), ("trades", 3, 1)]

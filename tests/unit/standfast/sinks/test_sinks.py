@@ -14,11 +14,20 @@ from pathlib import Path
 import pytest
 
 from standfast.errors import UserError
+from standfast.records import headers_json
 from standfast.sinks import base, schema
 from standfast.sinks.base import Refused, Unavailable
 from standfast.sinks.judging import judge
 from standfast.sinks.sqlite import SqliteSink
-from tests.unit.standfast.sinks.sinks_base import FOUND, MARKED, record, version_1
+from standfastctl.paths import HOME
+from tests.unit.standfast.sinks.sinks_base import (
+    FORWARDED,
+    FORWARDED_MARKED,
+    FOUND,
+    MARKED,
+    record,
+    version_1,
+)
 
 
 @pytest.fixture
@@ -68,6 +77,35 @@ def test_a_feeds_number_with_another_content_is_no_repeat_but_an_alarm(sink: Sql
     written = sink.write([record(1, b"other", 1)])
     assert (written.repeats, [r.offset for r in written.clashes]) == (0, [1])
     assert stored(sink, "events") == [(0, b"a"), (1, b"other")]
+
+
+@pytest.mark.parametrize("size", [1, 4])
+def test_a_record_that_differs_in_a_header_of_its_own_is_no_repeat(sink: SqliteSink, size) -> None:
+    for start in range(0, len(FORWARDED), size):
+        sink.write(FORWARDED[start : start + size])
+    assert list(sink.rows(FOUND)) == FORWARDED_MARKED
+
+
+def test_the_pages_query_finds_what_an_earlier_release_took_for_a_repeat(sink: SqliteSink) -> None:
+    sink.write(FORWARDED[:3])
+    assert sink._connection is not None
+    sink._connection.execute("UPDATE records SET repeat = 1 WHERE repeat = 2")
+    page = (HOME / "docs/sinks.md").read_text("utf-8").partition("## Repeats")[2]
+    query = page.partition("```sql")[2].partition("```")[0]
+    assert [row[:3] for row in sink.rows(query)] == [("id-1", 0, 1)]
+
+
+@pytest.mark.parametrize("release", ["11328ce", "64134f1"])
+def test_a_resend_is_compared_with_the_row_that_a_release_stored(release, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "old.db")) as made:
+        made.executescript((HOME / "tests/unit/releases" / release / "kept/sink.sql").read_text())
+    sink = SqliteSink(tmp_path / "old.db", "collector", "kafka1")
+    ((key, value, feed),) = sink.rows("SELECT key, value, feed FROM records WHERE sequence = 1")
+    written = sink.write([
+        record(offset, value, 1, key=key, feed=feed, headers=[(name, b"1")])
+        for offset, name in enumerate(["standfast-event-time", "desk"])
+    ])  # fmt: skip
+    assert (written.repeats, [r.offset for r in written.clashes]) == (1, [1])
 
 
 def test_judging_knows_what_comes_twice_within_one_batch() -> None:
@@ -142,6 +180,15 @@ def test_tables_of_version_1_are_brought_to_this_one(old: SqliteSink) -> None:
     assert {name: sql.split() for name, sql in old.rows(indexes)} == {
         name: sql.replace("IF NOT EXISTS ", "").split() for name, sql in new.rows(indexes)
     }
+
+
+def test_the_upgrade_compares_the_senders_own_headers(old: SqliteSink) -> None:
+    change = 'UPDATE records SET headers = ?, event_time = ? WHERE topic = ? AND "offset" = ?'
+    with closing(sqlite3.connect(old.name, isolation_level=None)) as made:
+        for topic, records in (("trades", FORWARDED[:2]), ("mirror", FORWARDED[::2])):
+            for offset, r in enumerate(records):
+                made.execute(change, (headers_json(r.headers), r.event_time, topic, offset))
+    assert {("trades", 1, 2), ("mirror", 1, 1)} <= set(old.rows(FOUND))
 
 
 def test_an_upgrade_that_takes_long_is_waited_for_as_for_a_sink_that_is_away(
