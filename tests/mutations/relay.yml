@@ -41,8 +41,24 @@ consumers/standfast/relay/routes.py:
       text: self._tcp and not
       becomes: False and not
     - why: The idempotency key reaches the spool.
-      text: key = valid[2]
-      becomes: pass
+      text: valid[2] if valid else None
+      becomes: None
+    - why: An idempotency key under another name is not ignored.
+      text: given is None and (other
+      becomes: False and (other
+
+consumers/standfast/relay/server.py:
+  tests: [standfast/relay/test_server]
+  without:
+    - why: A body that does not fit the budget is not read.
+      text: super().readable() and not self.waits
+      becomes: super().readable()
+    - why: A request whose body was dropped is not answered as if it were whole.
+      text: if request.refused or request.error
+      becomes: if request.error
+    - why: A connection whose request is being spooled is not closed to make room.
+      text: not (self.requests or self.waits) and
+      becomes: not self.waits and
 
 consumers/standfast/relay/spools.py:
   tests: [standfast/relay/test_relay]

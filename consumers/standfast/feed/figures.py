@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -57,12 +57,18 @@ def _publish(feed: Feed, path: Path, over: threading.Event) -> None:
 
 
 def write_relay(
-    path: Path, states: Iterable[SpoolState], uptime: float, expires: float | None
+    path: Path,
+    states: Iterable[SpoolState],
+    uptime: float,
+    expires: float | None,
+    server: Mapping[str, float] | None = None,
 ) -> None:
     """Write a relay's metrics, from which standfast.alert.relay raises its alarms. `uptime` is in
     seconds. `expires` is the expiry of the certificate in use (Unix seconds), or None without TLS.
+    `server` has the HTTP server's metrics by name.
     """
     found = [sample("relay_timestamp_seconds", time.time()), sample("relay_uptime_seconds", uptime)]
+    found += [sample(name, value) for name, value in (server or {}).items()]
     if expires is not None:
         found.append(sample("certificate_expiry_timestamp_seconds", expires, identity="relay"))
     write(path, text([*found, *(one for state in states for one in _of_spool(state, "relay"))]))

@@ -74,7 +74,8 @@ def run(args: argparse.Namespace) -> int:
         sock = stack.enter_context(listening(args.listen))
         stack.callback(spools.close, DRAIN_SECONDS)
         spools.open(args.spool, feed_of)
-        server = Server(sock, Routes(spools, tcp=sock.family != socket.AF_UNIX).answer)
+        routes = Routes(spools, tcp=sock.family != socket.AF_UNIX)
+        server = Server(sock, routes.answer, routes.check)
         say(f"relay of {', '.join(spools.topics)}: listening on {address_of(sock)}")
         _serve(server, spools, stop, args.metrics, expires)
         notify("STOPPING=1")
@@ -102,7 +103,7 @@ def _serve(
         now = time.monotonic()
         if now >= due and not spools.hung():
             if metrics:
-                write_relay(metrics, spools.states(), now - began, expires)
+                write_relay(metrics, spools.states(), now - began, expires, server.figures())
             watchdog.ready()
             watchdog.progress(status)
             due = time.monotonic() + 1.0

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from typing import Any
 
 from standfast import __version__
 from standfast.errors import StandfastError, UserError
 from standfast.feed import KeyReused, RecordRefused, SpoolFull
 from standfast.relay import body
 from standfast.relay.listener import host_in, is_loopback
-from standfast.relay.server import MAX_BODY, TOO_LARGE, Response, refusal, response
+from standfast.relay.server import Environ, Response, refusal, response
 from standfast.relay.spools import Spools
 
 RECORDS = re.compile(r"/topics/([^/]+)/records")
 JSON = re.compile(r'application/json\s*(;\s*charset="?utf-?8"?\s*)?', re.IGNORECASE)
 KEY = re.compile(r'("?)([!#-~]{1,255})\1')  # the IETF draft quotes it; most clients do not
+OTHER_KEY = re.compile(r"^[\w-]*idempoten[\w-]*(?=:)", re.IGNORECASE | re.MULTILINE)
 RETRY = ("Retry-After", "1")
 
 
@@ -25,8 +25,15 @@ class Routes:
     def __init__(self, spools: Spools, tcp: bool) -> None:
         self._spools, self._tcp = spools, tcp
 
-    def answer(self, request: dict[str, Any]) -> Response:
+    def answer(self, request: Environ) -> Response:
         """Return the response to a request. It spools nothing unless it is a valid POST."""
+        if refused := self.check(request):
+            return refused
+        posted = RECORDS.fullmatch(request["PATH_INFO"])
+        return self._post(posted[1], request) if posted else self._status()
+
+    def check(self, request: Environ) -> Response | None:
+        """Return the refusal that follows from a request's headers, if any."""
         if "HTTP_ORIGIN" in request:
             return refusal(403, "Origin", "web pages may not use the relay: send no Origin")
         if self._tcp and not is_loopback(host_in(request.get("HTTP_HOST"))):
@@ -40,7 +47,7 @@ class Routes:
             return refusal(405, "method", f"use {allowed[0]}", ("Allow", ", ".join(allowed)))
         if request["QUERY_STRING"]:
             return refusal(400, "path", "takes no parameters: remove what follows the ?")
-        return self._post(posted[1], request) if posted else self._status()
+        return self._check_post(posted[1], request) if posted else None
 
     def _status(self) -> Response:
         error = self._spools.failed() or self._spools.hung()
@@ -53,7 +60,7 @@ class Routes:
         }
         return response(503, content, RETRY) if error else response(200, content)
 
-    def _post(self, topic: str, request: dict[str, Any]) -> Response:
+    def _check_post(self, topic: str, request: Environ) -> Response | None:
         if topic not in self._spools.topics:
             served = ", ".join(self._spools.topics)
             return refusal(404, "topic", f"this relay serves {served}: add others with --topic")
@@ -62,22 +69,24 @@ class Routes:
             return refusal(415, "Content-Type", "must be application/json, in UTF-8")
         if request.get("HTTP_CONTENT_ENCODING", "identity").lower() != "identity":
             return refusal(415, "Content-Encoding", "is not supported: send the body uncompressed")
-        key = None
-        if (given := request.get("HTTP_IDEMPOTENCY_KEY")) is not None:
-            if not (valid := KEY.fullmatch(given)):
-                what = "give one key of 1 to 255 ASCII characters without spaces, such as a UUID"
-                return refusal(400, "Idempotency-Key", what)
-            key = valid[2]
-        content = request["wsgi.input"].read(MAX_BODY + 1)
-        if len(content) > MAX_BODY:
-            return refusal(413, "body", TOO_LARGE)
+        given = request.get("HTTP_IDEMPOTENCY_KEY")
+        if given is None and (other := OTHER_KEY.search(request["HTTP_head"])):
+            what = "is not read, so a retry would be stored twice: name it Idempotency-Key"
+            return refusal(400, other[0], what)
+        if given is not None and not KEY.fullmatch(given):
+            what = "give one key of 1 to 255 ASCII characters without spaces, such as a UUID"
+            return refusal(400, "Idempotency-Key", what)
+        return None
+
+    def _post(self, topic: str, request: Environ) -> Response:
+        valid = KEY.fullmatch(request.get("HTTP_IDEMPOTENCY_KEY", ""))
         try:
-            records = body.records(content)
+            records = body.records(request["wsgi.input"].read())
         except UserError as error:
             return refusal(
                 413 if isinstance(error, body.TooLarge) else 400, error.place, error.what
             )
-        return self._spool(topic, records, key)
+        return self._spool(topic, records, valid[2] if valid else None)
 
     def _spool(self, topic: str, records: list[body.Record], key: str | None) -> Response:
         try:

@@ -114,4 +114,7 @@ producers:
   Backlog: [none, "{{host}} {{topic}}", "standfast_spool_waiting_records{@}"]
   Age of the oldest waiting record: [s, "{{host}} {{topic}}", "standfast_spool_oldest_seconds{@}"]
   Fill: [percentunit, "{{host}} {{topic}}", "standfast_spool_used_bytes{@} / standfast_spool_limit_bytes{@}"]
+  Connections to the relay: [none, "{{host}}", "standfast_relay_connections{@}"]
+  Connections closed for others: [cps, "{{host}}", "rate(standfast_relay_closed_connections_total{@}[@])"]
+  Requests that wait for memory: [none, "{{host}}", "standfast_relay_waiting_requests{@}"]
   Uptime of the relay: [s, "{{host}}", "standfast_relay_uptime_seconds{@}"]

@@ -173,7 +173,14 @@ def test_the_pages_java_example_runs(relay, kafka, folder):
 
 def test_the_page_states_the_limits():
     limits = (body.MAX_RECORDS, body.MAX_HEADERS, body.MAX_RECORD_BYTES, server.MAX_BODY)
-    for limit in (*limits, server.MAX_HEAD, server.MAX_CONNECTIONS, server.IDLE_SECONDS):
+    for limit in (
+        *limits,
+        server.BUDGET,
+        server.SMALL,
+        server.MAX_HEAD,
+        server.MAX_CONNECTIONS,
+        server.IDLE_SECONDS,
+    ):
         assert re.search(rf" {limit:,}\b", PAGE.partition("## Limits")[2])
     assert f"{keys.KEPT_SECONDS // 3600} hours, or until {keys.KEPT_KEYS:,} newer" in PAGE
 
@@ -209,6 +216,8 @@ def test_a_batch_reaches_kafka_byte_for_byte(relay, kafka):
         ({"Content-Encoding": "gzip"}, 415, "Content-Encoding"),
         ({"Idempotency-Key": ""}, 400, "Idempotency-Key"),
         ({"Idempotency-Key": "k" * 256}, 400, "Idempotency-Key"),
+        ({"X-Idempotency-Key": "k"}, 400, "X-Idempotency-Key"),
+        ({"idempotency_key": "k"}, 400, "idempotency_key"),
         ({"Padding": "x" * server.MAX_HEAD}, 431, "request"),
         ({"Content-Length": "-1"}, 400, "request"),
         ({"Transfer-Encoding": "gzip"}, 400, "request"),
@@ -236,6 +245,7 @@ def test_the_spellings_of_real_clients_work(relay):
     for headers in (
         {"Content-Type": "Application/JSON;charset=UTF-8", "Host": "[::1]:8470"},
         {**JSON, "Host": "LOCALHOST:8470"},
+        {**JSON, "Idempotency-Key": "both", "X-Idempotency-Key": "both"},
     ):
         assert relay.request("POST", "/topics/trades/records", ONE, headers)[0] == 200
     assert relay.post(iter([b'{"val', b'ue": 1}']))[0] == 200  # chunked
@@ -249,9 +259,9 @@ def test_expect_100_continue_is_answered_at_once(relay):
         assert sock.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
         sock.sendall(ONE)
         assert answer_on(sock)[0] == 200
-    for length, status in ((0, 400), (server.MAX_READ, 413)):
+    for status, length, *more in ((400, 0), (413, server.MAX_READ), (403, 1, "Origin: null")):
         with relay.connect() as sock:
-            sock.sendall(head(length, "Expect: 100-continue"))
+            sock.sendall(head(length, "Expect: 100-continue", *more))
             assert answer_on(sock)[0] == status
 
 
@@ -296,6 +306,7 @@ def test_sigterm_finishes_the_requests_under_way(start, nobody, folder):
         half.sendall(head(len(ONE), "Expect: 100-continue"))
         assert b" 100 " in half.recv(100)
         assert 'topic="trades"' in (folder / "relay.prom").read_text()
+        assert "\nstandfast_relay_connections " in (folder / "relay.prom").read_text()
         (folder / "hang").touch()
         syncing.sendall(head(len(ONE)) + ONE)
         until((folder / "hanging").exists, "the sync")
