@@ -7,6 +7,7 @@ import pytest
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.files.entrances import admitted, entrances
 from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.model import RELAY_UNIT, Firewall, Securing, Security, Stage
 from standfastctl.cluster.observed.seen import DiskSeen, Listener, ProcessSeen
 from standfastctl.cluster.plan import consent, occupied
@@ -107,6 +108,14 @@ def test_at_each_stage_of_secure_the_relay_calls_a_port_that_the_stage_before_se
     protocol = "SSL" if "STANDFAST_IDENTITY" in unit else "PLAINTEXT"
     assert f"--bootstrap=198.18.0.11:{before.listeners[protocol]}," in unit
     assert (protocol == "SSL") == (stage >= Stage.OWN_CLIENTS)
+
+
+def test_the_sockets_folder_outlives_the_relay_and_what_says_that_it_runs_does_not():
+    unit = directives(sets(LAB)[-1].files[RELAY_UNIT])
+    assert unit["RuntimeDirectoryPreserve"] == ["yes"]
+    fingerprint, metrics = unit["ExecStopPost"][0].split()[-2:]
+    assert f"> {fingerprint}" in unit["ExecStartPre"][0]
+    assert f"--metrics={metrics}" in unit["ExecStart"][0]
 
 
 def test_a_plan_says_that_the_deploy_restarts_a_changed_relay():

@@ -9,12 +9,13 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
-from http.client import HTTPConnection, HTTPException, HTTPResponse
+from http.client import HTTPConnection, HTTPException, HTTPResponse, parse_headers
 
 import pytest
 
 from standfast.__main__ import main
 from standfast.relay import body, server
+from standfast.relay.listener import listening
 from standfast.spool import keys
 from standfast.spool.state import read_state
 from standfastctl.paths import HOME
@@ -158,6 +159,23 @@ def test_the_pages_curl_example_gets_the_pages_answer(relay, kafka):
     assert [(m.key(), m.value()) for m in kafka.log("trades")[first["first"] - 1 :]] == [
         (b"ACME", b'{"price": 12.50}')
     ]
+
+
+def test_the_pages_curl_example_retries_whatever_went_wrong(folder):
+    command = example("sh").replace("curl", f"exec curl --noproxy '*' --unix-socket {folder}/s")
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with subprocess.Popen(command, shell=True, **pipes) as curl, ExitStack() as stack:
+        stack.callback(curl.kill)
+        assert b"(7)" in curl.stderr.readline()  # no socket yet
+        sock = stack.enter_context(listening(f"unix:{folder}/s"))
+        sock.settimeout(20)
+        for status in (None, 507, 200):
+            with sock.accept()[0] as line, line.makefile("rb") as request:
+                assert request.readline().startswith(b"POST")
+                request.read(int(parse_headers(request)["Content-Length"]))
+                if status:
+                    line.sendall(b"HTTP/1.0 %d X\r\n\r\n%d\n" % (status, status))
+        assert (curl.wait(20), curl.stdout.read().split()[-1]) == (0, b"200")
 
 
 @pytest.mark.skipif(not shutil.which("javac"), reason="needs a JDK")
