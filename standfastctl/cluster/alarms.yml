@@ -189,7 +189,7 @@ conflict-TOPIC:
   means: a record arrived with other content than the sink has for its offset, or for its feed's number; both are kept
   after: at once
   by: collector
-  do: the second record at an offset is in the sink's table `conflicts`, and not in `events`. After a rescue both are real records, and `standfastctl refill --conflicts` [keeps both](sinks.md#changed-and-stray-rows)
+  do: the second record at an offset is in the sink's table `conflicts`, and not in `events`. After a rescue both are real records, and `standfastctl refill --conflicts` [keeps both](sinks.md#changed-and-stray-rows). For a feed's number, look for a program that [forwards records](sinks.md#forward-records) with their headers
 anew-TOPIC:
   means: a topic was deleted and created again
   after: 5 s at most

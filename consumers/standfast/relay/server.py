@@ -93,6 +93,7 @@ class _Request(HTTPRequestParser):
     """One request. If its body is large or not sent yet, its headers are checked first."""
 
     body_rcv: Any
+    headers: dict[str, str]
     checked = False
     refused: Response | None = None
     granted = 0  # its bytes of the budget
@@ -111,9 +112,8 @@ class _Request(HTTPRequestParser):
             return consumed
         if not self.checked and (self.expect_continue or self.body_bytes_received > SMALL):
             self.checked = True
-            self.refused = self._channel.owner.check(
-                WSGITask(self._channel, self).get_environment()
-            )
+            task = WSGITask(self._channel, self)  # type: ignore[arg-type]  # the stubs mistype it
+            self.refused = self._channel.owner.check(task.get_environment())
         if self.checked and not self.refused and max(self.content_length, len(body)) > MAX_BODY:
             self.refused = refusal(413, "body", TOO_LARGE)
         if self.refused:
@@ -214,8 +214,8 @@ class Server:
         )
         assert isinstance(server, BaseWSGIServer)  # as there is one socket
         server.channel_class = partial(_Channel, self)  # type: ignore[assignment]
-        self._server: Any = server  # the stubs mistype its active_channels
-        self._channels: dict[int, _Channel] = self._server.active_channels
+        self._server: Any = server
+        self._channels: dict[int, _Channel] = server.active_channels  # type: ignore[assignment]
 
     @property
     def crowded(self) -> bool:

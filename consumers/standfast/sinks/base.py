@@ -2,6 +2,8 @@
 
 A batch is one transaction. A record's key is (topic id, partition, offset): a stored record is
 skipped, and another content under a stored key is kept as a conflict.
+
+Over 300 lines: one class holds all that the two databases have in common.
 """
 
 from __future__ import annotations
