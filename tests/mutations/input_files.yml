@@ -31,7 +31,7 @@ consumers/standfast/feed/sources/from_csv.py:
       becomes: if False and
 
 consumers/standfast/feed/sources/from_json.py:
-  tests: [standfast/feed/test_saved_files]
+  tests: [standfast/feed/test_saved_files, standfast/feed/test_sources]
   without:
     - why: NaN is not sent as JSON.
       text: "if self._constant:"
