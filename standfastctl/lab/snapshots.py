@@ -43,7 +43,7 @@ def revert(plan: Plan, host: str, image: Path, folders: Sequence[str] = ()) -> N
     if hosts.runs(plan, host):
         raise LabError(host, "its disk cannot be changed while it runs")
     if folders:
-        script = ("sh", "-ec", FOLDERS, "sh", image, plan.disk_of(host), *folders)
+        script = ("sh", "-ec", FOLDERS, "sh", str(image), str(plan.disk_of(host)), *folders)
         run("unshare", "--mount", *script, place=host, seconds=600)
         image.unlink()
     else:

@@ -130,4 +130,6 @@ def _tail(data: Data, seen: Seen, name: str, offset: int) -> Tail:
     )
     compacted = seen.compacted.get(name, False)
     end, high = ends.last.last + 1, data.high(name)
-    return Tail(name, first.base, end, first.position, high, first.base, compacted)
+    return Tail(
+        name, first.base, end, first.position, high, first.base, compacted, data.topic_id(name)
+    )

@@ -91,7 +91,7 @@ class ZooKeeperQuorum:
 
     def stamps(self) -> dict[int, Stamp]:
         with self._asking() as client:
-            client.sync_async("/brokers").get(timeout=SLOW)
+            client.sync_async(DISKS).get(timeout=SLOW)
             return _stamps(client)
 
     def put_stamp(self, me: int, stamp: Stamp) -> None:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from standfast.errors import Failure
 from standfast.on_disk import layout
+from standfast.on_disk.copies import Data
 from standfast.on_disk.segments import Damaged
 from standfast.protocol import requests
 from standfast.salvage import findings, resend, store
@@ -48,7 +49,7 @@ def run(args: argparse.Namespace) -> int:
             leaders = _leaders(args.brokers.split(","))
             for kept in there:
                 try:
-                    rows += _settle(kept, leaders, args.send.split(","))
+                    rows += _settle(kept, Data(args.data), leaders, args.send.split(","))
                 except Damaged as damage:
                     then = "move it away: another host may keep the same records"
                     raise Failure(str(kept.folder), f"is damaged ({damage}); {then}") from damage
@@ -60,7 +61,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _settle(
-    kept: store.Kept, leaders: Mapping[str, str], named: Collection[str]
+    kept: store.Kept, data: Data, leaders: Mapping[str, str], named: Collection[str]
 ) -> list[dict[str, Any]]:
     """Return a row for each tail of which the log lacks something, and send those that are `named`.
     Deletes the folder once the log has all that was acknowledged in it.
@@ -71,12 +72,18 @@ def _settle(
         if tail.partition not in leaders:
             rows += [{**row, "records": None, "acknowledged": True}] if kept.waits else []
             continue
+        if not kept.waits and data.topic_id(tail.partition) != tail.topic_id:
+            continue  # the topic was deleted and created again, or its replica has moved
         most = None if kept.waits or any(named) else NEARBY
         with closing(Leader(leaders[tail.partition], ANSWER)) as leader:
             lacks = resend.missing(kept, tail, leader, most)
         if lacks.records or (lacks.open and kept.waits):
             lacking[tail] = lacks, row
-    proven = any(base < tail.high for tail, (of, _) in lacking.items() for base in of.batches)
+    proven = any(
+        min(lacks.batches) < tail.high
+        for tail, (lacks, _) in lacking.items()
+        if lacks.batches and not tail.compacted  # compaction rewrites batches too
+    )
     # Once dismissed, records are sent only by name.
     acknowledged = kept.waits or (proven and not (kept.folder / store.DISMISSED).exists())
     for tail, (lacks, row) in lacking.items():

@@ -43,6 +43,7 @@ class Tail(NamedTuple):
     high: int
     since: int
     compacted: bool = False
+    topic_id: str = ""
 
     @property
     def internal(self) -> bool:

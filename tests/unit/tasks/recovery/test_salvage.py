@@ -98,6 +98,15 @@ def test_the_end_of_a_log_that_a_running_broker_discarded_counts_if_it_was_commi
     assert (it.salvage("all")[0], payloads(it.log)) == (0, [b"a", b"b", b"c"])
 
 
+@pytest.mark.parametrize("since", ["compacted", "created again"])
+def test_but_not_if_its_topic_has_changed_since(it, since):
+    it.keep("kafka2", b"b", acknowledged=False, compacted=since == "compacted")
+    if since == "created again":
+        (replica := it.folder / "kafka2/data/trades-0").mkdir(parents=True)
+        (replica / "partition.metadata").write_text(f"version: 0\ntopic_id: {'b' * 22}")
+    assert (it.salvage("all")[0], payloads(it.log)) == (0, [b"a"])
+
+
 def test_old_values_do_not_overwrite_newer_ones_of_a_compacted_topic_unasked(it):
     it.keep("kafka2", b"old", compacted=True)
     write(it.log, 0, 9, b"new")
