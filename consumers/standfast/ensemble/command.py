@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 from standfast import textfile
 from standfast.ensemble import ensemble
 from standfast.ensemble.controller import Controller
-from standfast.ensemble.ensemble import RECORD, Places, Record, Voter
+from standfast.ensemble.ensemble import FORKED, RECORD, SEEN, Places, Record, Voter
 from standfast.ensemble.zookeeper import ZooKeeper
 from standfast.errors import Failure, UserError
 from standfast.on_disk.aside import STAMP
@@ -164,6 +164,9 @@ def wipe(places: Places, vote: bool = False, cluster: str = "") -> Path | None:
     moved = VOTERS[places.service](places).wipe(
         f"before-rejoin-{time.strftime(STAMP)}", vote, cluster
     )
+    # The operator has given this voter's history up: the probe need not report that it is lost.
+    for path in (places.rollback.with_name(SEEN), places.rollback, places.home / FORKED):
+        path.unlink(missing_ok=True)
     if moved:
         os.sync()
         where = " and ".join(map(str, moved))

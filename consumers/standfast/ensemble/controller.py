@@ -14,7 +14,7 @@ from standfast import textfile
 from standfast.clients import read_properties
 from standfast.ensemble.ensemble import ANSWER, Places, Record, leave_out
 from standfast.errors import UserError
-from standfast.kraft import records
+from standfast.kraft import notes, records
 from standfast.kraft.controllers import configured, describe
 from standfast.on_disk import formatted, metadata_log
 from standfast.on_disk.aside import put_aside
@@ -201,4 +201,9 @@ def _changes(segment: Path, batch: Batch) -> list[str]:
     """Name a batch's records, without those that change nothing."""
     with segment.open("rb") as file:
         found = records.read(os.pread(file.fileno(), batch.size, batch.position))
-        return [f"{r.kind} at offset {r.offset}" for r in found if r.kind != records.NOTHING]
+        return [
+            f"{r.kind} at offset {r.offset}"
+            for r in found
+            if r.kind != records.NOTHING
+            and not (r.kind == "Config" and r.fields["name"].startswith(notes.DISK))
+        ]

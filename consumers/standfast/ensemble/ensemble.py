@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 HOMES = {"zookeeper": layout.ZOOKEEPER, "kafka-controller": layout.CONTROLLER}
 RECORD = "record.json"
+SEEN = "stamps-seen.json"  # beside Places.rollback: the quorum's stamps as the probe last read them
 FORKED = "forked"  # in a voter's home: the quorum has lost records that this voter may hold
 ANSWER = 2.0  # seconds for a voter's answer
 
@@ -63,6 +64,7 @@ class Places:
     home: Path = layout.ZOOKEEPER
     service: str = "zookeeper"
     broker: Path = layout.DATA  # the data directory of this machine's broker
+    rollback: Path = layout.ROLLBACK
 
     @classmethod
     def of(cls, service: str) -> Places:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 FILE = "standfast-stamp"  # in the data directory, so that it goes back in time with the data
 OLDER = "standfast-older"  # beside it while the gate keeps an older disk from leading; says why
+NODES = "/standfast/disks"  # in ZooKeeper: a node for each broker
 REMEMBERED_STARTS = 4
 # Counts by which a healthy quorum may lack a stamp: an unconfirmed write, and a start after it.
 SLACK = 2

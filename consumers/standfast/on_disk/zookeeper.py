@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from standfast.on_disk import stamp
 from standfast.on_disk.content import WINDOW, Content
 
 if TYPE_CHECKING:
@@ -94,13 +95,13 @@ NAMED = 100  # changes that are named
 
 def changes(log: Path, after: int) -> list[str]:
     """What the transactions after `after` changed ("setData /brokers/…"), the first NAMED of them.
-    Raises OSError.
+    A disk's stamp is no change. Raises OSError.
     """
     found: list[str] = []
     for path in _by_zxid(log, "log."):
         for zxid, content in transactions(path):
             if zxid > after:
-                found += _changes(content)
+                found += [one for one in _changes(content) if f" {stamp.NODES}" not in one]
             if len(found) >= NAMED:
                 return found[:NAMED]
     return found

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from standfast.quorum.interface import Quorum
 
 EVERY = 5.0  # seconds between two stamps: a snapshot that is younger passes for the present disk
-SEEN = "stamps-seen.json"  # beside the finding: the quorum's stamps as this machine last read them
 
 
 class Stamps(Turns):
@@ -81,7 +80,11 @@ class Stamps(Turns):
         """Hold the quorum against what this machine has read of it before. A witness so reports a
         rollback of all hosts, of which they know nothing themselves.
         """
-        before, now, file = dict[int, Stamp](), self._quorum.stamps(), self._finding.with_name(SEEN)
+        before, now, file = (
+            dict[int, Stamp](),
+            self._quorum.stamps(),
+            self._finding.with_name(ensemble.SEEN),
+        )
         with suppress(FileNotFoundError, ValueError, AttributeError, TypeError):
             before = stamp.parsed(json.loads(file.read_text(encoding="utf-8")))
         if lost := {n: of for n, of in before.items() if n in now and now[n].forgot(of)}:

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients
-from standfast.on_disk.stamp import Stamp, parsed
+from standfast.on_disk.stamp import NODES, Stamp, parsed
 from standfast.quorum.interface import Action, Seen, Sight, Unknown
 from standfast.quorum.registry import Registry
 from standfast.servers import deregister, registered
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 GATES = "/standfast/gates"  # a node for each waiting gate, listing its damaged partitions
-DISKS = "/standfast/disks"  # a node for each broker, with the latest stamp of its disk
 SLOW = 5.0  # seconds for one answer to a gate or a rescue: a busy machine's may take three
 
 
@@ -91,13 +90,13 @@ class ZooKeeperQuorum:
 
     def stamps(self) -> dict[int, Stamp]:
         with self._asking() as client:
-            client.sync_async(DISKS).get(timeout=SLOW)
+            client.sync_async(NODES).get(timeout=SLOW)
             return _stamps(client)
 
     def put_stamp(self, me: int, stamp: Stamp) -> None:
         from kazoo.exceptions import NoNodeError
 
-        path, content = f"{DISKS}/{me}", json.dumps({"stamp": str(stamp)}).encode()
+        path, content = f"{NODES}/{me}", json.dumps({"stamp": str(stamp)}).encode()
         with self._asking() as client:
             try:
                 client.set_async(path, content, -1).get(timeout=SLOW)
@@ -211,7 +210,7 @@ def _nodes(client: KazooClient, folder: str) -> dict[int, Any]:
 
 
 def _stamps(client: KazooClient) -> dict[int, Stamp]:
-    return parsed({str(n): content["stamp"] for n, content in _nodes(client, DISKS).items()})
+    return parsed({str(n): content["stamp"] for n, content in _nodes(client, NODES).items()})
 
 
 def _address(broker: Mapping[str, Any]) -> str:

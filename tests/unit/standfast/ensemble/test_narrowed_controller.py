@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,7 @@ import pytest
 from standfast.clients import read_properties
 from standfast.ensemble import command
 from standfast.ensemble import controller as module
-from standfast.ensemble.ensemble import Places, Record
+from standfast.ensemble.ensemble import FORKED, SEEN, Places, Record
 from standfast.on_disk import formatted, metadata_log
 from standfast.on_disk.metadata_log import FOLDER, JUMP, Log
 from standfastctl.cluster.recovery.ensemble import sight
@@ -113,3 +114,12 @@ def test_a_new_machines_data_directory_is_closed_to_others(places: Places) -> No
     shutil.rmtree(places.home / "data")
     command.wipe(places, True, CLUSTER)
     assert (places.home / "data").stat().st_mode & 0o007 == 0
+
+
+def test_a_voter_that_rejoins_reports_no_rollback(places, tmp_path):
+    places = replace(places, rollback=tmp_path / "rollback")
+    left = [places.rollback, tmp_path / SEEN, places.home / FORKED]
+    for path in left:
+        path.touch()
+    command.wipe(places)
+    assert not any(path.exists() for path in left)

@@ -417,3 +417,8 @@ def test_another_history_has_another_checksum(tmp_path: Path) -> None:
     write(two, 1, created(1), does(2, CREATE, body(CREATE, "/other")))
     assert zookeeper.checksum(one, 1) == zookeeper.checksum(two, 1)
     assert zookeeper.checksum(one, 2) != zookeeper.checksum(two, 2)
+
+
+def test_a_disks_stamp_is_no_change_that_a_rejoin_would_lose(tmp_path):
+    write(tmp_path, 1, does(1, SET, body(SET, "/standfast/disks/2")))
+    assert zookeeper.changes(tmp_path, 0) == []
