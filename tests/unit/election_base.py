@@ -4,8 +4,9 @@ One partition with min ISR 2. Every order of the events in `Model.events` is exp
 bound on their number; a power cut is one crash after another. The fold, the rule and the gate's
 decision are the real ones. Kafka's part follows PartitionChangeBuilder and Partition.scala.
 
-The model assumes what the elector's timing provides: an election arrives before the partition has
-gained and lost another leader, and its broker stays unfenced until then. Both have a control.
+Each step of a handover is an event of its own, and may come at any time: a guardian can freeze or
+die between them. The one assumption is that min ISR is not lowered while the ISR change is on its
+way, unless the paper leader is off. Guardians postpone that; it has a control.
 """
 
 from __future__ import annotations
@@ -29,7 +30,8 @@ DOUBTED = 256  # its gate found damage after the last reset of the eligible set
 LOW = 512  # it applies min ISR 1
 RESTORING = 1024  # its note stands
 DEPOSED = 2048  # it still believes that it leads alone
-ASKS = 4096  # its guardian's election is on the way
+ASKS = 4096  # its guardian's ISR change is on the way
+OFF = 8192  # its gate has replaced its registration by one without a process
 LOG = REPLICA | ISR | LEADS | ELIGIBLE
 UP = RUNS | UNFENCED
 
@@ -79,22 +81,29 @@ class Model:
         assumed = 2 if self.without == "lowering" else least
         if leads and leads[0] & RESTORING and self.without != "confirmation":
             assumed = 1
+        if leads and leads[0] & OFF:
+            assumed = 2
         log = [b & LOG | (REPLICA if self.without == "removal" else 0) for b in brokers]
         eligible, reset = folded(tuple(log), assumed)
         off = ELIGIBLE | (DOUBTED if reset else 0)
-        off |= ASKS if leads and self.without != "deadline" else 0
         return least, tuple(
             [b & ~off | (ELIGIBLE if n in eligible else 0) for n, b in enumerate(brokers)]
         )
+
+    def moved(self, least: int, brokers: Brokers) -> State:
+        """As `changed`, after a record that raised the partition's epoch."""
+        late = 0 if self.without == "partition epoch" else ASKS
+        return self.changed(least, tuple([b & ~late for b in brokers]))
 
     def left(self, least: int, brokers: Brokers, n: int) -> Iterator[State]:
         """Broker `n` leaves the ISR, unless it is the last member. Any other member may lead."""
         led, last = brokers[n] & LEADS, having(brokers, ISR) == (n,)
         deposed = DEPOSED if led and last and brokers[n] & LOW else 0
+        write = self.moved if led or (brokers[n] & ISR and not last) else self.changed
         brokers = put(brokers, n, deposed, LEADS | (0 if last else ISR))
         heirs = having(brokers, ISR | UNFENCED) if led else ()
         for after in [put(brokers, heir, LEADS) for heir in heirs] or [brokers]:
-            yield self.changed(least, after)
+            yield write(least, after)
 
     def events(self, state: State) -> Iterator[tuple[str, State]]:
         least, brokers = state
@@ -110,24 +119,28 @@ class Model:
             if n and b == brokers[n - 1]:
                 continue
             yield from self.of_host(least, brokers, n)
-            if b & UNFENCED and (not b & ASKS or self.without == "lock"):
+            if b & UNFENCED:
                 for after in self.left(least, put(brokers, n, off=UNFENCED), n):
                     yield "fence", after
-            if b & UP == RUNS:
+            if not b & UNFENCED:  # by its own heartbeat, or by one in its name
                 leads = LEADS if b & ISR and not leader else 0
-                yield "unfence", self.changed(least, put(brokers, n, UNFENCED | leads))
+                write = self.moved if leads and self.without != "judgement" else self.changed
+                event = "unfence" if b & RUNS else "unfence on paper"
+                yield event, write(least, put(brokers, n, UNFENCED | leads))
             if working and b & (ISR | LEADS) == ISR:
-                yield "shrink", self.changed(least, put(brokers, n, off=ISR))
+                yield "shrink", self.moved(least, put(brokers, n, off=ISR))
             if working and b & (UP | REPLICA | ISR) == UP | REPLICA:
-                yield "join", self.changed(least, put(brokers, n, ISR | working & HAS))
+                yield "join", self.moved(least, put(brokers, n, ISR | working & HAS))
             if "reassignment" in self.happens and not b & REPLICA:
-                yield "add", self.changed(least, put(brokers, n, REPLICA))
-            elif "reassignment" in self.happens and isr != (n,) and not b & ASKS:
+                yield "add", self.moved(least, put(brokers, n, REPLICA))
+            elif "reassignment" in self.happens and isr != (n,):
                 for after in self.left(least, put(brokers, n, off=REPLICA | HAS), n):
-                    yield "remove", after
+                    yield "remove", self.moved(*after)
             yield from self.of_guardian(least, brokers, n)
-        if "stand" in self.happens:  # at any moment: a guardian's write may be late
-            yield "lower", self.changed(1, brokers)
+        if "stand" in self.happens:
+            postponed = having(brokers, ASKS) and not having(brokers, LEADS | OFF)
+            if not postponed or self.without == "postponement":
+                yield "lower", self.changed(1, brokers)
             yield "restore", self.changed(2, tuple([b | RESTORING for b in brokers]))
         if "snapshot" in self.happens:
             known = REPLICA if self.without == "history" else ISR
@@ -143,6 +156,8 @@ class Model:
                 yield "replay", (least, put(brokers, n, low, LOW | DEPOSED))
             elif b & RESTORING:
                 yield "confirm", (least, put(brokers, n, off=RESTORING))
+            if self.without == "gate's word" and not b & UNFENCED:  # silence is taken for it
+                yield "hold", (least, put(brokers, n, OFF))
             if b & DEPOSED:
                 alone = [of if m == n else of & ~HAS for m, of in enumerate(brokers)]
                 yield "acknowledge when deposed", (least, tuple(alone))
@@ -150,21 +165,27 @@ class Model:
         if "damage" in self.happens:
             yield "damage", (least, put(brokers, n, BROKEN, HAS))
         broken = bool(b & BROKEN)
-        if not b & UNFENCED and (self.without == "gate" or gate(n, having(brokers, ISR), broken)):
-            yield "start", (least, put(brokers, n, RUNS | low | (DOUBTED * broken), BROKEN))
+        if b & UNFENCED:
+            return
+        if self.without == "gate" or gate(n, having(brokers, ISR), broken):
+            ended = BROKEN | OFF | (0 if self.without == "broker epoch" else ASKS)
+            yield "start", (least, put(brokers, n, RUNS | low | (DOUBTED * broken), ended))
+        else:
+            yield "hold", (least, put(brokers, n, OFF))
 
     def of_guardian(self, least: int, brokers: Brokers, n: int) -> Iterator[tuple[str, State]]:
-        b = brokers[n]
+        b, isr = brokers[n], having(brokers, ISR)
+        led = bool(having(brokers, LEADS))
         if b & ASKS:
             yield "time out", (least, put(brokers, n, off=ASKS))
-        if any(of & LEADS for of in brokers):
+        if len(isr) > 1 or b & (UNFENCED | REPLICA | ISR) != UNFENCED | REPLICA:
             return
-        if b & ASKS:
-            ahead = b & UNFENCED and self.without != "order"
-            for first in (n,) if ahead else having(brokers, REPLICA | UNFENCED):
-                after = tuple([of & ~ISR for of in put(brokers, n, off=ASKS)])
-                yield "elect", self.changed(least, put(after, first, ISR | LEADS))
-        elif b & (UP | REPLICA) == UP | REPLICA:
+        if b & ASKS and led:
+            # A paper leader that runs learns of its new ISR late.
+            paper = brokers[isr[0]]
+            alone = DEPOSED | LOW if paper & RUNS and (paper & LOW or least == 1) else 0
+            yield "hand over", self.moved(least, put(put(brokers, isr[0], alone), n, ISR, ASKS))
+        elif b & RUNS and (led or self.without == "judgement"):
             doubted = int(bool(b & DOUBTED) and self.without != "doubts")
             flushed = "unflushed" not in self.happens or self.without == "flush"
             known = partition(tuple([of & LOG for of in brokers]))
@@ -184,8 +205,8 @@ class Model:
                 after = least, tuple(sorted(brokers))
                 graph[state].append((event, after))
                 # Kafka's own elections lose what was not flushed: there only ours are judged.
-                judged = event == "elect" or "unflushed" not in self.happens
-                if judged and any(b & (LEADS | RUNS | HAS) == LEADS | RUNS for b in brokers):
+                role = LEADS if "unflushed" not in self.happens else ISR * (event == "hand over")
+                if role and any(b & (role | RUNS | HAS) == role | RUNS for b in brokers):
                     return graph, [*ways[state], event]
                 if after not in ways:
                     ways[after] = (*ways[state], event)
@@ -198,10 +219,12 @@ class Model:
         brokers = tuple([b & ~(RUNS | LOW | DEPOSED | ASKS) for b in brokers])
         for n in sorted(having(brokers, UNFENCED), key=lambda n: n == dead):  # the worst order
             least, brokers = next(self.left(least, put(brokers, n, off=UNFENCED), n))
-        for wanted in ("start", "start", "unfence", "unfence", "ask", "elect", "join"):
+        steps = ("unfence on paper", "ask", "hand over", "fence", "join")
+        for wanted in ("start", "start", "unfence", "unfence", *steps):
             # A flag of its own tells the dead one from the others.
-            for event, after in self.events((least, put(brokers, dead, 2 * ASKS))):
-                if event == wanted and not after[1][dead] & RUNS:
+            for event, after in self.events((least, put(brokers, dead, 2 * OFF))):
+                other = event == "fence" and after[1][dead] == brokers[dead] | 2 * OFF
+                if event == wanted and not after[1][dead] & RUNS and not other:
                     least, brokers = after
                     break
         return len(having(brokers, ISR | UP | HAS)) == 2 and bool(having(brokers, LEADS | UP))

@@ -14,7 +14,7 @@ from tests.unit.election_base import Model
 def test_no_acknowledged_record_is_cut_off(happens: str) -> None:
     graph, loss = Model(happens).explore()
     assert loss == []
-    elections = [1 for edges in graph.values() for event, _ in edges if event == "elect"]
+    elections = [1 for edges in graph.values() for event, _ in edges if event == "hand over"]
     assert bool(elections) == (happens != "unflushed")
 
 
@@ -22,9 +22,11 @@ def test_no_acknowledged_record_is_cut_off(happens: str) -> None:
     ("without", "happens"),
     [
         ("eligibility", ""),  # any replica that is up
-        ("order", ""),  # Kafka takes the first active replica
-        ("lock", ""),  # with the heartbeat: the broker is fenced while its election is on the way
-        ("deadline", ""),  # the election arrives after another leader has come and gone
+        ("partition epoch", ""),  # the ISR change arrives after another leader has come and gone
+        ("broker epoch", "damage"),  # or after the broker has started again, emptied
+        ("judgement", "stand"),  # the replica is judged before the paper leader leads
+        ("postponement", "stand"),  # min ISR is lowered while the ISR change is on its way
+        ("gate's word", "stand"),  # a broker that only sleeps is taken to be off
         ("gate", "damage"),
         ("doubts", "damage"),  # an emptied replica has started, and looks intact
         ("flush", "unflushed"),
