@@ -21,10 +21,16 @@ offline:
   do: power on a host of that ISR
 unclean-election:
   only: kraft
-  means: a broker dropped out while its guardian had it elected, and Kafka took a replica that may lack acknowledged records
+  means: Kafka elected a replica outside the ISR, which may lack acknowledged records; Standfast never asks for that
   after: at once
   by: guardian
   do: copy that partition's folder on the hosts whose brokers are down before they start, then run `standfastctl audit`
+unsupported-feature:
+  only: kraft
+  means: somebody raised `eligible.leader.replicas.version` or `kraft.version`, as `kafka-features.sh upgrade` does
+  after: at once
+  by: guardian
+  do: "[lower the first again; the second cannot be lowered](kraft.md#features-that-must-stay-off)"
 gate-kafka:
   means: the start gate holds a broker back, because it would lead with a damaged replica
   after: a minute after the start at most

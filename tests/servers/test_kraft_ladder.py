@@ -152,7 +152,6 @@ class Site:
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[int], Site]]:
     monkeypatch.setattr(quorum, "HOME", tmp_path / "none")
-    monkeypatch.setattr(elector, "LINGER", 1.0)
     with kraft.Servers(tmp_path) as servers:
         yield lambda brokers: Site(servers, brokers, monkeypatch)
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import base64
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
-from standfast.kraft.controllers import STALE_EPOCH, Declined
-from standfast.kraft.image import NO_LEADER, TOPIC, Image, Partition
-from standfast.kraft.records import Record
+from standfast.kraft.controllers import STALE_EPOCH, Declined, QuorumState
+from standfast.kraft.image import NO_LEADER, OFF, PAPER, TOPIC, Image, Partition
+from standfast.kraft.records import Record, id_bytes
 
 CLUSTER_ID = "c" * 22
 
@@ -16,15 +15,21 @@ def address(broker: int) -> str:
     return f"10.0.0.{broker}:9092"
 
 
+def disk(number: int) -> bytes:
+    """A directory id. A broker has that of its own number at first."""
+    return bytes([number]) * 16
+
+
 class Controller:
     """Stands for Controllers. `asked` lists the requests; `before` has what happens just before the
-    next one of a name.
+    next one of a name. `sessions` has the fenced brokers whose session lasts.
     """
 
     def __init__(self, brokers: Sequence[int] = (1, 2, 3)) -> None:
         self.now = Image(CLUSTER_ID, default_min_isr=2)
         self.asked: list[str] = []
         self.before: dict[str, Callable[[], object]] = {}
+        self.state, self.sessions = QuorumState(1001, 1), set[int]()
         for broker in brokers:
             self.start(broker)
 
@@ -36,6 +41,7 @@ class Controller:
         self.write("Topic", name=name, topic_id=topic_id)
         self.configure({(TOPIC, name): own})
         new = {"leader": replicas[0], "leader_epoch": 0, "partition_epoch": 0}
+        new["directories"] = [disk(broker) for broker in replicas]
         self.write(
             "Partition", topic_id=topic_id, partition=0, replicas=replicas, isr=replicas, **new
         )
@@ -44,7 +50,7 @@ class Controller:
         return self.now.topics[name].partitions[0]
 
     def change(self, name: str = "trades", **fields: object) -> None:
-        topic_id = base64.urlsafe_b64decode(self.now.topics[name].id + "==")
+        topic_id = id_bytes(self.now.topics[name].id)
         self.write("PartitionChange", topic_id=topic_id, partition=0, **fields)
 
     def configure(self, changes: Mapping[tuple[int, str], Mapping[str, str | None]]) -> None:
@@ -55,14 +61,28 @@ class Controller:
     def live(self, brokers: Sequence[int]) -> list[int]:
         return [b for b in brokers if b in self.now.brokers and not self.now.brokers[b].fenced]
 
-    def start(self, broker: int) -> None:
+    def start(self, broker: int, directory: int = 0) -> None:
         """A new process registers, and is unfenced."""
-        host, _, port = address(broker).partition(":")
-        endpoints = [{"name": "SSL", "host": host, "port": port}]
-        epoch = self.now.offset
-        self.write("RegisterBroker", broker=broker, endpoints=endpoints, epoch=epoch, fenced=False)
+        self._register(broker, address(broker), bytes(16), [disk(directory or broker)])
+        self.unfence(broker)
+
+    def _register(self, broker: int, at: str, incarnation: bytes, disks: list[bytes]) -> None:
+        host, _, port = at.partition(":")
+        fields = {"endpoints": [{"name": "SSL", "host": host, "port": port}], "fenced": True}
+        fields |= {"epoch": self.now.offset, "incarnation": incarnation, "directories": disks}
+        self.write("RegisterBroker", broker=broker, **fields)
+
+    def _acceptable(self, name: str, brokers: Sequence[int]) -> list[int]:
+        partition, registered = self.partition(name), self.now.brokers
+        return [
+            b for b in self.live(brokers) if partition.directory(b) in registered[b].directories
+        ]
+
+    def unfence(self, broker: int) -> None:
+        self.write("UnfenceBroker", broker=broker)
         for name in self.now.topics:
-            if self.partition(name)[1:3] == ((broker,), NO_LEADER):
+            waits = self.partition(name)[1:3] == ((broker,), NO_LEADER)
+            if waits and self._acceptable(name, [broker]):
                 self.change(name, leader=broker)
 
     def fence(self, *brokers: int) -> None:
@@ -71,7 +91,8 @@ class Controller:
                 _, isr, leader, *_ = self.partition(name)
                 rest = [b for b in isr if b != broker]
                 if leader == broker:
-                    self.change(name, isr=rest or isr, leader=[*self.live(rest), NO_LEADER][0])
+                    heirs = [*self._acceptable(name, rest), NO_LEADER]
+                    self.change(name, isr=rest or isr, leader=heirs[0])
                 elif broker in isr and rest:
                     self.change(name, isr=rest)
             self.write("FenceBroker", broker=broker)
@@ -91,12 +112,24 @@ class Controller:
     def files(self, timeout: float) -> dict[str, bytes]:
         return {f"{7:020}.log": b"the present"}
 
-    def heartbeat(self, broker: int, epoch: int, fence: bool, timeout: float) -> bool:
-        self._request("fence" if fence else "heartbeat")
+    def register(self, image: Image, broker: int, off: bool, timeout: float) -> bool:
+        self._request("register")
+        if broker in self.sessions or self.live([broker]):
+            return False
+        disks = [id_bytes(of) for of in image.directories(broker)]
+        self._register(broker, "127.0.0.1:0", OFF if off else PAPER, disks)
+        return True
+
+    def heartbeat(
+        self, broker: int, epoch: int, fence: bool, timeout: float, offset: int = -1
+    ) -> bool:
+        self._request("fence" if fence else "unfence")
         if broker not in self.now.brokers or self.now.brokers[broker].epoch != epoch:
             raise Declined(STALE_EPOCH)
         if fence:
             self.fence(broker)
+        elif offset >= epoch:
+            self.unfence(broker)
         return self.now.brokers[broker].fenced
 
     def unregister(self, broker: int, timeout: float) -> bool:
@@ -111,17 +144,26 @@ class Controller:
         self._request("alter_configs")
         self.configure(changes)
 
-    def reorder(self, wanted: Mapping[tuple[str, int], Sequence[int]], timeout: float) -> None:
-        self._request("reorder")
-        for (name, _), replicas in wanted.items():
-            assert sorted(replicas) == sorted(self.partition(name).replicas), "it would move data"
-            if not set(replicas) <= self.now.brokers.keys():
-                raise Declined(39, "no such broker is registered")
-            self.change(name, replicas=replicas)
-
-    def elect(self, partitions: Collection[tuple[str, int]], unclean: bool, timeout: float) -> None:
-        self._request("elect")
-        for name, _ in partitions:
-            if unclean and self.partition(name).leader == NO_LEADER:
-                first = self.live(self.partition(name).replicas)[0]
-                self.change(name, isr=[first], leader=first)
+    def alter_isr(
+        self,
+        leader: int,
+        isr: Mapping[int, int],
+        partitions: Mapping[tuple[str, int], Partition],
+        timeout: float,
+    ) -> None:
+        self._request("alter_isr")
+        for (topic_id, _), read in partitions.items():
+            (name,) = (name for name, of in self.now.topics.items() if of.id == topic_id)
+            now = self.partition(name)
+            if (now.leader, now.partition_epoch) != (leader, read.partition_epoch):
+                raise Declined(74)
+            for broker, epoch in isr.items():
+                found = self.now.brokers.get(broker)
+                if (
+                    not found
+                    or found.fenced
+                    or found.in_controlled_shutdown
+                    or found.epoch != epoch
+                ):
+                    raise Declined(107)
+            self.change(name, isr=list(isr))

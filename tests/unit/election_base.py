@@ -56,10 +56,10 @@ def partition(log: Brokers) -> Partition:
 
 
 @cache
-def folded(log: Brokers, min_isr: int) -> tuple[tuple[int, ...], bool]:
+def folded(log: Brokers, min_isr: int, off: bool) -> tuple[tuple[int, ...], bool]:
     """The eligible set after a change, and whether it was reset."""
     now = partition(log)
-    after = with_eligible(now, now, min_isr, offset=1)
+    after = with_eligible(now, now, min_isr, offset=1, off=off)
     return after.eligible, after.eligible_since == 1
 
 
@@ -81,10 +81,8 @@ class Model:
         assumed = 2 if self.without == "lowering" else least
         if leads and leads[0] & RESTORING and self.without != "confirmation":
             assumed = 1
-        if leads and leads[0] & OFF:
-            assumed = 2
         log = [b & LOG | (REPLICA if self.without == "removal" else 0) for b in brokers]
-        eligible, reset = folded(tuple(log), assumed)
+        eligible, reset = folded(tuple(log), assumed, bool(leads and leads[0] & OFF))
         off = ELIGIBLE | (DOUBTED if reset else 0)
         return least, tuple(
             [b & ~off | (ELIGIBLE if n in eligible else 0) for n, b in enumerate(brokers)]

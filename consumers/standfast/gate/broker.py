@@ -103,7 +103,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _faults(data: Data, me: int, seen: Seen, everything: bool) -> dict[str, Fault]:
     """Return the faults by partition, of in-sync replicas and of any other copy on this disk."""
-    names = {name for name, state in seen.states.items() if me in state.isr}
+    names = {name for name, state in seen.states.items() if me in (state.isr or state.replicas)}
     names |= set(data.partitions()) & seen.states.keys()
     found = {
         name: data.fault(name, seen.compacted[name], seen.flushed[name], everything)

@@ -51,7 +51,10 @@ def step(me: int, in_sync: Brokers, damaged: bool, others: Others, late: bool) -
             return Step.HELD
         return Step.AWAIT_LEADER if led and not others.controlled else rest
     if others.controlled:
-        return Step.START
+        if damaged and not in_sync:  # only with Kafka's ELR, which elects the last known leader
+            return Step.HELD
+        # While its old session lasts, an ISR change that is on its way could still name it.
+        return rest if damaged and me in others.registered else Step.START
     whole = rest & set(others.whole)
     if len(rest) < 2 or whole == rest or rest & set(others.answers):
         return Step.START

@@ -10,6 +10,7 @@ and bounds the whole call. Errors are OSError. A change that fails may still tak
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import closing
 from functools import partial
@@ -17,20 +18,21 @@ from typing import TYPE_CHECKING, Self
 
 from standfast import deadlines
 from standfast.kraft import leader, records, schemas
-from standfast.kraft.image import Image
+from standfast.kraft.image import OFF, PAPER, Image
 from standfast.kraft.leader import Connections, Declined, QuorumState, only_partition
 from standfast.protocol import requests
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
+    from standfast.kraft.image import Partition
     from standfast.protocol.flexible import Structure, Values
     from standfast.protocol.requests import Request
 
 __all__ = ["Controllers", "Declined", "QuorumState", "configured", "describe"]
 
 LONGEST_VALUE = 32767  # bytes of a setting or a note
-STALE_EPOCH, ELECTION_NOT_NEEDED, NOT_REGISTERED = 77, 84, 102
+STALE_EPOCH, ELECTION_NOT_NEEDED, HAS_SESSION, NOT_REGISTERED = 77, 84, 101, 102
 
 
 def describe(address: str, timeout: float) -> QuorumState:
@@ -142,11 +144,27 @@ class Controllers:
         _complain(response, f"to unregister broker {broker}", NOT_REGISTERED)
         return not response["error"]
 
-    def heartbeat(self, broker: int, epoch: int, fence: bool, timeout: float) -> bool:
-        """Send a heartbeat for the registration `epoch`, and return whether it is fenced then. It
-        never unfences. Raises Declined (STALE_EPOCH) if that registration is gone.
+    def register(self, image: Image, broker: int, off: bool, timeout: float) -> bool:
+        """Replace a broker's registration by a fenced one on paper; see image.PAPER. Returns False
+        if the present one has a session, as that of any process has that reaches the controller.
         """
-        request = requests.broker_heartbeat(broker, epoch, fence)
+        incarnation = (OFF if off else PAPER).ljust(10) + os.urandom(6)
+        listeners = dict.fromkeys(name for of in image.brokers.values() for name in of.endpoints)
+        directories = [records.id_bytes(of) for of in image.directories(broker)] or [os.urandom(16)]
+        request = requests.broker_registration(
+            broker, image.cluster_id, incarnation, listeners or ["SSL"], image.features, directories
+        )
+        response = self._change(lambda _: request, schemas.BROKER_REGISTRATION, timeout)
+        _complain(response, f"to register broker {broker}", HAS_SESSION)
+        return not response["error"]
+
+    def heartbeat(
+        self, broker: int, epoch: int, fence: bool, timeout: float, offset: int = -1
+    ) -> bool:
+        """Send a heartbeat for the registration `epoch`, and return whether it is fenced then. Only
+        a present metadata `offset` unfences. Raises Declined (STALE_EPOCH) if it is gone.
+        """
+        request = requests.broker_heartbeat(broker, epoch, fence, offset)
         response = self._change(lambda _: request, schemas.BROKER_HEARTBEAT, timeout)
         _complain(response, f"a heartbeat for broker {broker}")
         return bool(response["fenced"])
@@ -168,11 +186,25 @@ class Controllers:
         for resource in response["resources"]:
             _complain(resource, f"the settings of {resource['name'] or 'the cluster'}")
 
-    def reorder(self, wanted: Mapping[tuple[str, int], Sequence[int]], timeout: float) -> None:
-        """Assign replicas by topic and partition. The same ones in another order move no data."""
-        request = partial(requests.alter_partition_reassignments, wanted)
-        response = self._change(request, schemas.ALTER_PARTITION_REASSIGNMENTS, timeout)
-        _complain_of_partitions(response, "to reorder the replicas")
+    def alter_isr(
+        self,
+        leader: int,
+        isr: Mapping[int, int],
+        partitions: Mapping[tuple[str, int], Partition],
+        timeout: float,
+    ) -> None:
+        """Set the ISR of `partitions`, by topic id and number, in their leader's name. `isr` has
+        each member's epoch. Kafka declines a partition that has changed since it was read, and all
+        if a member is fenced, is shutting down, or has another epoch.
+        """
+        epochs = {
+            (records.id_bytes(topic), number): (of.leader_epoch, of.partition_epoch)
+            for (topic, number), of in partitions.items()
+        }
+        request = requests.alter_partition(leader, isr, epochs)
+        response = self._change(lambda _: request, schemas.ALTER_PARTITION, timeout)
+        for outcome in (response, *(of for t in response["topics"] for of in t["partitions"])):
+            _complain(outcome, f"an ISR change in the name of broker {leader}")
 
     def elect(self, partitions: Collection[tuple[str, int]], unclean: bool, timeout: float) -> None:
         """Elect the first replica where it is in sync. With `unclean`, give each partition that has

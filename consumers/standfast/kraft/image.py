@@ -4,10 +4,16 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from standfast.kraft import notes
-from standfast.kraft.partition import NO_LEADER, Partition, with_eligible
+from standfast.kraft.partition import (
+    ANY_DIRECTORY,
+    LOST_DIRECTORY,
+    NO_LEADER,
+    Partition,
+    with_eligible,
+)
 from standfast.kraft.records import committed, id_text
 
 if TYPE_CHECKING:
@@ -22,18 +28,26 @@ TOPIC, BROKER = 2, 4  # Kafka's types of config resources
 CLUSTER = (BROKER, "")  # the resource of the defaults for all brokers, which holds the notes
 NOTE = "standfast."  # what the key of a note begins with
 MIN_ISR = "min.insync.replicas"
+# What the incarnation id of a paper registration begins with: one that Standfast wrote, and that
+# no process has. With OFF, the broker's gate or an operator says that no earlier process runs.
+PAPER, OFF = b"paper.", b"paper.off."
 _SAME_LEADER = -2
 _LISTS = ("replicas", "isr", "adding", "removing")
 _FORMAT = 1  # of a checkpoint
 
 
 class Broker(NamedTuple):
-    """A registration. `endpoints` has "host:port" by listener; `epoch` is new with each start."""
+    """A registration. `endpoints` has "host:port" by listener; `epoch` is new with each start. For
+    `paper` and `off` see PAPER.
+    """
 
     endpoints: dict[str, str]
     epoch: int
     fenced: bool
     in_controlled_shutdown: bool = False
+    directories: tuple[str, ...] = ()
+    paper: bool = False
+    off: bool = False
 
 
 class Topic(NamedTuple):
@@ -72,6 +86,24 @@ class Image:
             name: int(of[MIN_ISR]) for name, of in self.broker_configs.items() if MIN_ISR in of
         }
         return min({"": self.default_min_isr, **found}.values())
+
+    def directories(self, broker: int) -> list[str]:
+        """The ids of the log directories that a broker's registration or its replicas name."""
+        found = set(self.brokers[broker].directories if broker in self.brokers else ())
+        for topic in self.topics.values():
+            found.update(of.directory(broker) for of in topic.partitions.values())
+        return sorted(found - {*ANY_DIRECTORY, LOST_DIRECTORY})
+
+    def off(self, broker: int) -> bool:
+        """Whether it is known that no process of a broker runs."""
+        return broker in self.brokers and self.brokers[broker].off
+
+    def min_isr_at(self, topic: str, leader: int) -> int:
+        """The smallest ISR with which `leader` may acknowledge a record of this topic."""
+        # A broker applies an ISR before a setting that precedes it in the log, and learns of its
+        # own ISR changes from the controller's answer. So a restored min ISR counts once confirmed.
+        restoring = notes.restoring(leader, self.broker_configs.get("", {}))
+        return 1 if restoring else self.min_isr(topic)
 
     @classmethod
     def of_snapshot(
@@ -125,12 +157,10 @@ class Image:
                 "format"
             }:
                 raise ValueError("it has another format")
-            found["brokers"] = {int(n): Broker(*of) for n, of in found["brokers"].items()}
+            found["brokers"] = {int(n): Broker(*_tuples(of)) for n, of in found["brokers"].items()}
             for name, (topic_id, config, partitions) in found["topics"].items():
-                found["topics"][name] = Topic(topic_id, config, {
-                    int(n): Partition._make(tuple(v) if isinstance(v, list) else v for v in of)
-                    for n, of in partitions.items()
-                })  # fmt: skip
+                loaded = {int(n): Partition(*_tuples(of)) for n, of in partitions.items()}
+                found["topics"][name] = Topic(topic_id, config, loaded)
             return cls(**found, _names={t.id: name for name, t in found["topics"].items()})
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise OSError(f"not a checkpoint of the metadata: {error}") from error
@@ -143,8 +173,16 @@ class Image:
                 self.features.pop(of["name"], None)
             case "RegisterBroker":
                 endpoints = {at["name"]: f"{at['host']}:{at['port']}" for at in of["endpoints"]}
-                leaving = of.get("in_controlled_shutdown", False)
-                self.brokers[of["broker"]] = Broker(endpoints, of["epoch"], of["fenced"], leaving)
+                incarnation = of.get("incarnation", b"")
+                self.brokers[of["broker"]] = Broker(
+                    endpoints,
+                    of["epoch"],
+                    of["fenced"],
+                    of.get("in_controlled_shutdown", False),
+                    tuple(map(id_text, of.get("directories") or ())),
+                    incarnation.startswith(PAPER),
+                    incarnation.startswith(OFF),
+                )
             case "UnregisterBroker":
                 del self.brokers[of["broker"]]
             case "FenceBroker" | "UnfenceBroker":
@@ -167,6 +205,8 @@ class Image:
         name = self._names[id_text(of["topic_id"])]
         partitions = self.topics[name].partitions
         changed: Values = {key: tuple(of[key]) for key in _LISTS if of.get(key) is not None}
+        if of.get("directories"):
+            changed["directories"] = tuple(map(id_text, of["directories"]))
         if whole:
             changed |= {key: of[key] for key in ("leader", "leader_epoch", "partition_epoch")}
             before, now = None, Partition(**changed)
@@ -174,13 +214,20 @@ class Image:
             before = partitions[of["partition"]]
             if of.get("leader", _SAME_LEADER) != _SAME_LEADER:
                 changed |= {"leader": of["leader"], "leader_epoch": before.leader_epoch + 1}
+                nobody = of["leader"] == NO_LEADER or self.off(of["leader"])
+                changed["paper_epochs"] = before.paper_epochs + 1 if nobody else 0
+            if of.get("recovering") == 1:
+                changed["unclean_at"] = offset
             now = before._replace(**changed, partition_epoch=before.partition_epoch + 1)
-        min_isr = self.min_isr(name)
-        # A broker applies an ISR before a setting that precedes it in the log, and learns of its
-        # own ISR changes from the controller's answer. So a restored min ISR counts once confirmed.
-        if len(now.isr) < min_isr and notes.restoring(now.leader, self.broker_configs.get("", {})):
-            min_isr = 1
-        partitions[of["partition"]] = with_eligible(before, now, min_isr, offset)
+        partitions[of["partition"]] = self._with_eligible(name, before, now, offset)
+
+    def _with_eligible(
+        self, topic: str, before: Partition | None, now: Partition, offset: int
+    ) -> Partition:
+        least = self.min_isr(topic)
+        if len(now.isr) < least:  # else the leader makes no difference
+            least = self.min_isr_at(topic, now.leader)
+        return with_eligible(before, now, least, offset, self.off(now.leader))
 
     def _config(self, of: Values, offset: int) -> None:
         resource = of["resource"]
@@ -195,6 +242,10 @@ class Image:
         else:
             config[of["name"]] = of["value"]
         for name in affected if of["name"] == MIN_ISR else ():
-            partitions, min_isr = self.topics[name].partitions, self.min_isr(name)
+            partitions = self.topics[name].partitions
             for number, now in partitions.items():
-                partitions[number] = with_eligible(now, now, min_isr, offset)
+                partitions[number] = self._with_eligible(name, now, now, offset)
+
+
+def _tuples(fields: Iterable[Any]) -> list[Any]:
+    return [tuple(value) if isinstance(value, list) else value for value in fields]

@@ -32,8 +32,11 @@ _ERRORS = {
     NOT_LEADER: "it does not lead the quorum",
     31: "this identity is no super user of the controllers",
     NOT_CONTROLLER: "it is not the active controller",
-    FENCED_EPOCH: "the quorum has a new epoch",
+    FENCED_EPOCH: "there is a newer leader epoch",
     UNKNOWN_EPOCH: "it is in an older epoch",
+    77: "the broker has another registration",
+    95: "the partition has changed",
+    107: "a member is fenced, is shutting down, or has restarted",
 }
 
 

@@ -18,9 +18,10 @@ DISK = "standfast.disk."
 LOWERED = "standfast.last-stand."
 # + broker + "." + a word used once. That broker may not have replayed a restored min ISR yet.
 RESTORING = "standfast.restoring."
-# + partition. Its replicas, as "1,2,3", in their order before an election changed it.
+# + partition. An earlier release's note of the replicas' order. It is only deleted.
 ORDER = "standfast.order."
-# + partition. "broker leader_epoch": an operator chose that replica; void in any other epoch.
+# + partition. "broker leader_epoch": an operator chose that replica, and says that the ISR's last
+# member is off. Void once a process has led the partition in a later epoch.
 RESCUED = "standfast.rescued."
 
 

@@ -181,3 +181,8 @@ def snapshot_name(offset: int, epoch: int) -> str:
 def id_text(uuid: bytes) -> str:
     """An id as Kafka prints it, and as partition.metadata has it."""
     return base64.urlsafe_b64encode(uuid).rstrip(b"=").decode()
+
+
+def id_bytes(text: str) -> bytes:
+    """The reverse of id_text."""
+    return base64.urlsafe_b64decode(text + "==")

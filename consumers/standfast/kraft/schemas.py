@@ -55,6 +55,8 @@ RECORDS = {
         "partition": INT32, "topic_id": UUID, "isr": Field(_IDS, tag=0),
         "leader": Field(INT32, tag=1), "replicas": Field(_IDS, tag=2),
         "removing": Field(_IDS, tag=3), "adding": Field(_IDS, tag=4),
+        "recovering": Field(INT8, tag=5),  # 1 after an unclean election
+        "directories": Field(_UUIDS, since=1, tag=8),
     }),
     7: Schema("FenceBroker", 0, _BROKER),
     8: Schema("UnfenceBroker", 0, _BROKER),
@@ -134,7 +136,14 @@ UNREGISTER_BROKER: Structure = {"throttle": INT32, **_ERROR}
 ALTER_CONFIGS: Structure = {
     "throttle": INT32, "resources": Array({**_ERROR, "kind": INT8, "name": TEXT}),
 }  # fmt: skip
-ALTER_PARTITION_REASSIGNMENTS: Structure = {"throttle": INT32, **_ERROR, "topics": _OUTCOMES}
+BROKER_REGISTRATION: Structure = {"throttle": INT32, "error": INT16, "epoch": INT64}
+ALTER_PARTITION: Structure = {
+    "throttle": INT32, "error": INT16,
+    "topics": Array({"id": UUID, "partitions": Array({
+        "partition": INT32, "error": INT16, "leader": INT32, "leader_epoch": INT32, "isr": _IDS,
+        "recovering": INT8, "partition_epoch": INT32,
+    })}),
+}  # fmt: skip
 ELECT_LEADERS: Structure = {"throttle": INT32, "error": INT16, "topics": _OUTCOMES}
 UPDATE_FEATURES: Structure = {
     "throttle": INT32, **_ERROR, "features": Array({"name": TEXT, **_ERROR}),

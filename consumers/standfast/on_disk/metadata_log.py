@@ -118,9 +118,13 @@ def vote(folder: Path) -> int | None:
     """Return the last epoch that a voter knew; None if its quorum-state is missing or damaged."""
     try:
         state = json.loads((folder / VOTE).read_text(encoding="ascii"))
-        numbers = [state[key] for key in ("leaderEpoch", "leaderId", "votedId", "appliedOffset")]
-        numbers += [voter["voterId"] for voter in state["currentVoters"] or ()]
-        sound = state["data_version"] == 0 and "clusterId" in state
+        numbers = [state[key] for key in ("leaderEpoch", "leaderId", "votedId")]
+        if state["data_version"] == 1:  # once kraft.version is 1
+            sound = isinstance(state["votedDirectoryId"], str)
+        else:
+            numbers += [state["appliedOffset"]]
+            numbers += [voter["voterId"] for voter in state["currentVoters"] or ()]
+            sound = state["data_version"] == 0 and "clusterId" in state
     except (OSError, ValueError, KeyError, TypeError):
         return None
     return int(numbers[0]) if sound and all(type(n) is int for n in numbers) else None

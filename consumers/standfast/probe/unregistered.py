@@ -106,9 +106,10 @@ class OnKRaft(Unregistered):
         if served and self._lists_itself():
             return True
         try:
-            return None if self._server.broker_id in self._image(ANSWER).brokers else False
+            found = self._image(ANSWER).brokers.get(self._server.broker_id)
         except OSError:
             return None  # no quorum, or this machine is cut off
+        return None if found and not found.paper else False  # one on paper is no process's
 
     def _lists_itself(self) -> bool:
         """The broker's own view, which spares the controllers a request while all is well."""

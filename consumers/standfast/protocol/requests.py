@@ -49,9 +49,11 @@ class Api(IntEnum):
     ALTER_CLIENT_QUOTAS = 49
     DESCRIBE_USER_SCRAM_CREDENTIALS = 50
     DESCRIBE_QUORUM = 55
+    ALTER_PARTITION = 56
     UPDATE_FEATURES = 57
     FETCH_SNAPSHOT = 59
     DESCRIBE_CLUSTER = 60
+    BROKER_REGISTRATION = 62
     BROKER_HEARTBEAT = 63
     UNREGISTER_BROKER = 64
 
@@ -220,10 +222,44 @@ def describe_configs(node: str, key: str) -> Request:
     )
 
 
-def broker_heartbeat(broker: int, epoch: int, fence: bool) -> Request:
-    """Claims to have read no metadata, so it never unfences. Asks for no shutdown."""
-    fields = pack(">iqq?", broker, epoch, -1, fence) + FALSE
+def broker_heartbeat(broker: int, epoch: int, fence: bool, offset: int = -1) -> Request:
+    """Claims to have read the metadata up to `offset`; -1 never unfences. Asks for no shutdown."""
+    fields = pack(">iqq?", broker, epoch, offset, fence) + FALSE
     return Request(Api.BROKER_HEARTBEAT, 0, TAGS + fields + TAGS)
+
+
+def broker_registration(
+    broker: int,
+    cluster: str,
+    incarnation: bytes,
+    listeners: Iterable[str],
+    features: Mapping[str, int],
+    directories: Iterable[bytes],
+) -> Request:
+    """Each listener is at port 0 of loopback, where nothing can listen. Names no rack."""
+    nowhere = _compact_text("127.0.0.1") + pack(">Hh", 0, 1) + TAGS  # 1: TLS
+    content = pack(">i", broker) + _compact_text(cluster) + incarnation
+    content += _compact_array(_compact_text(name) + nowhere for name in listeners)
+    content += _compact_array(
+        _compact_text(name) + pack(">hh", level, level) + TAGS for name, level in features.items()
+    )
+    content += COMPACT_NULL + FALSE + _compact_array(directories)  # not in ZooKeeper mode
+    return Request(Api.BROKER_REGISTRATION, 2, TAGS + content + TAGS)
+
+
+def alter_partition(
+    leader: int, isr: Mapping[int, int], partitions: Mapping[tuple[bytes, int], tuple[int, int]]
+) -> Request:
+    """Set an ISR in its leader's name. `isr` has each member's broker epoch; `partitions` has the
+    leader epoch and the partition epoch by topic id and number.
+    """
+    members = _compact_array(pack(">iq", *member) + TAGS for member in isr.items())
+    topics: dict[bytes, list[bytes]] = {}
+    for (topic, number), (leader_epoch, epoch) in partitions.items():
+        fields = pack(">ii", number, leader_epoch) + members + pack(">bi", 0, epoch)  # recovered
+        topics.setdefault(topic, []).append(fields + TAGS)
+    asked = _compact_array(topic + _compact_array(of) + TAGS for topic, of in topics.items())
+    return Request(Api.ALTER_PARTITION, 3, TAGS + pack(">iq", leader, isr[leader]) + asked + TAGS)
 
 
 def unregister_broker(broker: int) -> Request:

@@ -28,12 +28,13 @@ class Unknown(OSError):
 @dataclass(frozen=True)
 class Topic:
     """A topic: its `own` settings, and for each partition the broker ids of the in-sync replicas
-    and of all replicas.
+    and of all replicas. `postponed`: lowering it now would stand in the way of an election.
     """
 
     own: Settings
     isr: Sequence[tuple[int, ...]]
     replicas: Sequence[tuple[int, ...]]
+    postponed: bool = False
 
 
 @dataclass(frozen=True)

@@ -1,20 +1,16 @@
-"""What a KRaft host keeps on its own disk for elections, and the lock that guards one."""
+"""What a KRaft host keeps on its own disk for elections."""
 
 from __future__ import annotations
 
-import fcntl
 import json
-import os
 import zlib
-from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from standfast import textfile
 from standfast.kraft.image import Image
-from standfast.supervision import turns
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Mapping
     from pathlib import Path
 
 CHECKPOINT = "metadata.json"  # in the guardian's state directory
@@ -27,6 +23,16 @@ def checkpoint(home: Path) -> Image | None:
         return Image.load(_read(home / CHECKPOINT))
     except OSError:
         return None
+
+
+def outdated(image: Image) -> bool:
+    """Whether an earlier release saved this image, without the replicas' directories, and it has
+    no history that reading the log anew might lose.
+    """
+    partitions = [of for topic in image.topics.values() for of in topic.partitions.values()]
+    return not all(of.directories for of in partitions) and all(
+        set(of.eligible) == set(of.isr) for of in partitions
+    )
 
 
 def save(home: Path, image: Image) -> None:
@@ -51,31 +57,6 @@ def vouch(data: Path, doubted: Mapping[str, int]) -> None:
     except OSError:
         (data / INTACT).unlink(missing_ok=True)
         textfile.sync_folder(data)
-
-
-@contextmanager
-def lock(home: Path, seconds: float) -> Iterator[None]:
-    """Exclude an election of this host's broker and the end of its session from each other: Kafka
-    would elect the next replica. Raises OSError, such as TimeoutError after `seconds`.
-    """
-    if not home.is_dir():  # no guardian ever ran here
-        yield
-        return
-    folder = os.open(home, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        if not any(_locked(folder) for _ in turns(seconds, 0.01)):
-            raise TimeoutError(f"another process holds the lock on {home}")
-        yield
-    finally:
-        os.close(folder)
-
-
-def _locked(folder: int) -> bool:
-    try:
-        fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 def _write(path: Path, content: str) -> None:

@@ -1,7 +1,7 @@
 """The quorum as KRaft's controllers. Everything is read from the active one's metadata log.
 
 A dead broker is fenced, not unregistered. A fence names the registration's epoch, so a late one
-cannot hit the next process; and Kafka reorders no partition that has an unregistered replica.
+cannot hit the next process.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from standfast.on_disk.layout import GUARDED
 from standfast.on_disk.stamp import Stamp, parsed
 from standfast.quorum import election, kept
 from standfast.quorum.elector import FRESH, Elector
+from standfast.quorum.hazards import Hazards
 from standfast.quorum.interface import (
     ALONE,
     PATIENCE,
@@ -60,6 +61,9 @@ class KRaftQuorum:
         image = kept.checkpoint(self._home)
         if local and image and image.default_min_isr != local.min_isr:
             image = None  # its history rests on the other value
+        self._hazards = Hazards(image.offset if image else 0)
+        if local and image and kept.outdated(image):
+            image = None
         self._open(image)
         self._read_at = self._saved = -SAVE  # monotonic
         self._left = False  # whether `cut` has fenced this host's broker since the last read
@@ -93,11 +97,13 @@ class KRaftQuorum:
         return Sight(frozenset(_live(image)), record=Record(**found) if found else None)
 
     def whole(self, seen: Sight) -> Sight:
+        with _asking():
+            later = self._elector.postponed(self._image) if self._elector else set()
         topics = {}
         for name, topic in self._image.topics.items():
             partitions = [topic.partitions[number] for number in sorted(topic.partitions)]
             isr, replicas = [p.isr for p in partitions], [p.replicas for p in partitions]
-            topics[name] = Topic(topic.config, isr, replicas)
+            topics[name] = Topic(topic.config, isr, replicas, name in later)
         return replace(seen, topics=topics)
 
     def apply(self, action: Action) -> None:
@@ -112,6 +118,8 @@ class KRaftQuorum:
             for at in range(0, len(names), CHUNK):
                 changes: Changes = {CLUSTER: {}}
                 once = os.urandom(4).hex()
+                if action.do == "lower":
+                    self._may_lower(names[at : at + CHUNK])
                 for name in names[at : at + CHUNK]:
                     if record is not None and action.do == "lower":
                         note = notes.lowered(record.survivor, record.since, record.topics[name])
@@ -120,6 +128,13 @@ class KRaftQuorum:
                     else:
                         self._restore(changes, name, saved[name], once)
                 self._controllers.alter_configs(changes, PATIENCE)
+
+    def _may_lower(self, names: Collection[str]) -> None:
+        """A handover waits out only a lowering that is sent on a FRESH image."""
+        if time.monotonic() - self._read_at > FRESH:
+            self._read(FRESH)
+        if self._elector and (later := self._elector.postponed(self._image).intersection(names)):
+            raise Unknown(f"a partition of {min(later)} is about to be handed over")
 
     def _restore(self, changes: Changes, name: str, saved: dict[str, str], once: str) -> None:
         changes[CLUSTER][notes.LOWERED + name] = None
@@ -142,6 +157,7 @@ class KRaftQuorum:
         with _asking():
             if time.monotonic() - self._read_at > FRESH:
                 self._read(FRESH)
+            self._hazards.report(self._image)
             return self._elector.turn(self._image)
 
     def _save(self, image: Image) -> None:
@@ -175,12 +191,19 @@ class KRaftQuorum:
         if not self._left and me in _live(self._image):
             if deregister.may_live(_live(self._image)[me]):
                 return False
-            with _asking(), kept.lock(self._home, SLOW):
+            with _asking():
                 self._left = self._fence(me)
         return self._left
 
     def tell(self, me: int, damaged: Collection[str]) -> None:
-        """No gate waits for another: a damaged broker leaves by itself."""
+        """No gate waits for another. One that holds the last member of an ISR tells the guardians
+        that no process of it runs, so that they may hand over whatever min ISR is.
+        """
+        image = self._image
+        last = any((of := election.named(image, name)) and of.isr == (me,) for name in damaged)
+        if last and not image.off(me):
+            with _asking():
+                self._controllers.register(image, me, True, SLOW)
 
     def stamps(self) -> dict[int, Stamp]:
         with _asking():
@@ -200,9 +223,10 @@ class KRaftQuorum:
         This request names no epoch. It is sent only here, where no process can start meanwhile, and
         the broker starts only after its answer.
         """
-        with _asking(), kept.lock(self._home, SLOW):
+        with _asking():
             mine = self._read(SLOW).brokers.get(me)
-            if not mine or address not in mine.endpoints.values() or deregister.may_live(address):
+            ours = mine and (mine.paper or address in mine.endpoints.values())
+            if not mine or not ours or deregister.may_live(address):
                 return ""
             others = self._fence_others(me) if intact and not mine.fenced else []
             self._controllers.unregister(me, SLOW)
@@ -258,9 +282,8 @@ class KRaftQuorum:
         # Asked after the epoch was read, so a refusal is about that very process.
         if reason := deregister.may_live(address):
             return False, f"left broker {broker} registered: {reason}"
-        with kept.lock(self._home, left()):
-            if not self._fence(broker, left()):
-                raise ConnectionError("it was shutting down, or its registration changed")
+        if not self._fence(broker, left()):
+            raise ConnectionError("it was shutting down, or its registration changed")
         return True, f"deregistered broker {broker} ({time.time() - began:.2f} s)"
 
     def choose(self, topic: str, number: int, broker: int, held: bool) -> int | None:
@@ -269,8 +292,13 @@ class KRaftQuorum:
             image, name = self._read(SLOW), f"{topic}-{number}"
             if (partition := election.named(image, name)) is None:
                 raise Unknown(f"there is no partition {name} any more")
-            if partition.leader != NO_LEADER:
+            if partition.leader != NO_LEADER and not image.off(partition.leader):
                 return partition.leader
+            if not partition.isr:
+                raise Unknown(
+                    f"{name} has an empty ISR, since eligible.leader.replicas.version is raised: "
+                    "see the runbook's unsupported-feature"
+                )
             if not held and broker not in _live(image):
                 return broker
             note = {notes.RESCUED + name: f"{broker} {partition.leader_epoch}"}

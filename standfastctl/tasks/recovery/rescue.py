@@ -86,6 +86,12 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
         what = plans[one.name]
         said = lost(one, what) if isinstance(what, Election) else f"{one.name}: {what}"
         console.print(Text(said, "red" if isinstance(what, Election) else "yellow"))
+    chosen = [one for one in found if isinstance(plans[one.name], Election)]
+    if silent := sorted({host for one in chosen for host in one.isr if host in one.silent}):
+        console.print(
+            f"power off {listed(silent)} before you elect: a broker that only hangs or is cut off "
+            "can still take writes, and those are lost too"
+        )
     ready = ",".join(name for name, plan in plans.items() if isinstance(plan, Election))
     again = f"standfastctl rescue --elect {ready}" + (
         f" --gone {','.join(destroyed)}" if destroyed else ""

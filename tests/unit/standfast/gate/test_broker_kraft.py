@@ -83,7 +83,7 @@ def test_the_first_intact_broker_waits_for_no_session_and_stays_in_the_isr(hosts
     hosts.off = {3}
     assert (hosts.gate(1), hosts.clock.now) == (0, 1000.0)
     assert (hosts.kafka.partition().isr, hosts.kafka.partition().eligible) == ((1,), (1, 2))
-    assert sorted(hosts.kafka.now.brokers) == [2, 3], "Kafka can still reorder for the others"
+    assert sorted(hosts.kafka.now.brokers) == [2, 3]
     copy = (hosts.data(1) / metadata_log.FOLDER).iterdir()
     assert [path.read_bytes() for path in copy] == [b"the present"]
     assert (hosts.gate(2), hosts.clock.now) == (0, 1000.0)
@@ -104,7 +104,9 @@ def test_nor_after_a_crash_of_this_one_alone(hosts: Hosts) -> None:
 def test_nor_by_a_broker_that_has_a_damaged_replica(hosts: Hosts) -> None:
     hosts.kafka.change(isr=[2, 3], leader=2)
     flip(hosts.data(1) / "trades-0" / f"{0:020}.log", 200)
-    assert (hosts.gate(1), hosts.kafka.asked) == (0, ["alter_configs", "unregister"])
+    assert (hosts.gate(1), hosts.kafka.live([1, 2, 3])) == (0, [2, 3])
+    # It fences itself first, so that no late ISR change adds it.
+    assert hosts.kafka.asked == ["fence", "alter_configs", "unregister"]
 
 
 def test_a_broker_that_listens_is_neither_fenced_nor_unregistered(hosts: Hosts) -> None:
@@ -129,14 +131,19 @@ def test_a_damaged_broker_leaves_the_isr_at_once_and_first(hosts: Hosts) -> None
 
 
 def test_the_last_member_is_held_until_another_was_elected(hosts: Hosts) -> None:
-    hosts.kafka.fence(2, 3)
+    hosts.kafka.fence(2, 3, 1)
     hosts.empty(1)
-    assert hosts.gate(1) == 1
-    assert 1 in hosts.kafka.now.brokers, "or Kafka would refuse to reorder"
-    hosts.kafka.fence(1)
+    assert (hosts.gate(1), hosts.kafka.now.off(1)) == (1, True)
     hosts.kafka.start(3)
-    hosts.kafka.elect([("trades", 0)], True, 1.0)
-    assert hosts.gate(1) == 0
+    hosts.kafka.change(isr=[3], leader=3)
+    assert (hosts.gate(1), sorted(hosts.kafka.now.brokers)) == (0, [2, 3])
+
+
+def test_with_kafkas_elr_a_damaged_broker_is_held_while_the_isr_is_empty(hosts: Hosts) -> None:
+    hosts.kafka.fence(2, 3, 1)
+    hosts.kafka.change(isr=[])
+    hosts.empty(1)
+    assert (hosts.gate(1), hosts.gate(2)) == (1, 0)
 
 
 def test_or_until_an_operator_chose_it(hosts: Hosts) -> None:

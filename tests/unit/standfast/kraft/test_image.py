@@ -37,7 +37,7 @@ def test_a_broker_is_fenced_and_unfenced_until_it_is_unregistered():
 
     assert after(REGISTER).brokers == {1: Broker({"SSL": "a:40000"}, 9, True)}
     leaving = (REGISTER, changed(fenced=-1), changed(in_controlled_shutdown=1))
-    assert after(*leaving).brokers[1][2:] == (False, True)
+    assert after(*leaving).brokers[1][2:4] == (False, True)
     assert after(*leaving, changed(fenced=1)).brokers[1].fenced
     assert after(*leaving, Record("UnregisterBroker", {"broker": 1, "epoch": 9})).brokers == {}
 

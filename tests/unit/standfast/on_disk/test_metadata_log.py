@@ -13,6 +13,10 @@ from standfast.on_disk.metadata_log import FOLDER, HELD, VOTE, Log, of_voter
 from tests.unit.metadata_base import EPOCH, SIZE, controller, segment, snapshot
 
 Harm = Callable[[Path], object]
+VOTE_1 = (
+    '{"leaderId":1001,"leaderEpoch":9,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA",'
+    '"data_version":1}'
+)
 
 
 def flip(path: Path, at: int) -> None:
@@ -43,6 +47,7 @@ DAMAGE: dict[str, tuple[Harm, str]] = {
     "no footer": (lambda d: os.truncate(p := snapshot(d, 6), p.stat().st_size - 75), "is damaged"),
     "no vote": (lambda d: (d / FOLDER / VOTE).unlink(), "quorum-state is missing"),
     "half a vote": (lambda d: os.truncate(d / FOLDER / VOTE, 40), "quorum-state is missing"),
+    "a bit of a newer vote": (lambda d: put(d, VOTE, VOTE_1.replace("Dir", "Dis")), "is missing"),
     "an old vote": (lambda d: metadata_log.write_vote(d / FOLDER, 2), "older than the log"),
     "the epochs": (lambda d: put(d, "leader-epoch-checkpoint", "x"), "checkpoint is damaged"),
     "the topic id": (lambda d: put(d, "partition.metadata", ""), "metadata is damaged"),
@@ -56,6 +61,7 @@ HARMLESS: dict[str, tuple[Harm, int]] = {
     "a partial snapshot": (lambda d: put(d, f"{9:020}-{3:010}123.checkpoint.part", "x"), 12),
     "a snapshot just fetched": (lambda d: snapshot(d, 40), 40),
     "and its segment begun": (lambda d: (snapshot(d, 40), segment(d, 40, 40)), 40),
+    "a vote as with kraft.version 1": (lambda d: put(d, VOTE, VOTE_1), 12),
     "a partial vote": (lambda d: put(d, f"{VOTE}.tmp", "{"), 12),
     "an empty note": (lambda d: put(d, HELD, ""), 12),
     "a damaged note": (lambda d: put(d, HELD, "91 11\n"), 12),

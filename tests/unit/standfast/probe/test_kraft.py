@@ -85,6 +85,10 @@ def test_no_other_broker_is_ever_killed(world: World) -> None:
     assert world.at(0, SERVED, 10 * STARTING) == []
 
 
+def test_a_registration_on_paper_is_not_that_of_a_broker_that_runs() -> None:
+    assert World({1: Broker({}, 5, fenced=True, paper=True)}).at(0, SERVED) == [FIRST]
+
+
 def test_a_starting_broker_is_left_alone_unless_it_cannot_be_starting_any_more() -> None:
     world = World(served=False)
     assert world.at(0, STARTING - 1) == []

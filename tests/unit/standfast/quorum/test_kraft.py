@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ import pytest
 
 from standfast import supervision
 from standfast.__main__ import main
+from standfast.guardian.decide import decide
 from standfast.guardian.log import Log
 from standfast.kraft import notes
 from standfast.kraft.image import CLUSTER, NO_LEADER, TOPIC, Image
@@ -21,7 +23,7 @@ from standfast.quorum.interface import ALONE, Action, Local, Record, Unknown
 from standfast.servers import deregister
 from standfast.timeline.journals import of_guardian
 from tests.unit.clock_base import Clock
-from tests.unit.controllers_base import Controller, address
+from tests.unit.controllers_base import Controller, address, disk
 from tests.unit.log_base import flip
 
 SAFE = {"min.insync.replicas": "2"}
@@ -100,17 +102,19 @@ def fail() -> None:
 # --- elections ---
 
 
-def test_the_complete_replica_is_elected_and_the_order_comes_back(
+STEPS = ["unfence", "alter_isr", "fence"]
+LOWER = {(TOPIC, "trades"): {"min.insync.replicas": "1"}}
+
+
+def test_a_partition_is_handed_over_to_the_complete_replica(
     site: Site, capsys: pytest.CaptureFixture[str]
 ) -> None:
     site.cut()
     assert site.turns(seconds=elector.WAIT) == []
     assert site.kafka.asked == [], "the last member of the ISR may be starting too"
     (action,) = site.turns()
-    assert site.kafka.partition()[:3] == ((1, 2, 3), (2,), 2)
-    assert site.kafka.asked == ["heartbeat", "alter_configs", "reorder", "elect", "reorder"]
-    site.turns(seconds=elector.LINGER)
-    assert site.kafka.now.notes == {}
+    assert (site.kafka.partition()[:3], site.kafka.asked) == (((1, 2, 3), (2,), 2), STEPS)
+    assert (site.kafka.live([3]), site.kafka.now.notes) == ([], {})
 
     journal = site.folder / "journal"
     Log(2, journal).elected(action)
@@ -118,11 +122,11 @@ def test_the_complete_replica_is_elected_and_the_order_comes_back(
     assert "leader elected for trades-0" in of_guardian(json.loads(journal.read_text())).sentence
 
 
-def test_of_two_complete_replicas_the_first_is_elected_without_reordering(site: Site) -> None:
+def test_of_two_complete_replicas_the_first_takes_over(site: Site) -> None:
     site.kafka.configure({(TOPIC, "trades"): {"min.insync.replicas": "3"}})
     site.cut()
     site.turns(2, 1)
-    assert (site.leader, site.kafka.asked) == (1, ["heartbeat", "elect"])
+    assert (site.leader, site.kafka.asked) == (1, STEPS)
 
 
 def test_a_replica_that_was_elected_and_died_leaves_the_other_eligible(site: Site) -> None:
@@ -139,10 +143,24 @@ def doubt(site: Site) -> None:
     kept.vouch(site.folder / "2", {"trades-0": site.kafka.now.offset})
 
 
+def emptied(site: Site) -> None:
+    site.kafka.fence(2)
+    doubt(site)
+    site.kafka.start(2)
+
+
 def unflushed_and_lowered(site: Site) -> None:
     saved = {**SAFE, "flush.messages": "1000"}
     note = {notes.LOWERED + "trades": notes.lowered(2, 0.0, saved)}
     site.kafka.configure({(TOPIC, "trades"): ALONE, CLUSTER: note})
+    held(site)
+
+
+def held(site: Site) -> None:
+    """Broker 3's gate finds its replica damaged."""
+    gate = connect("kraft", [])
+    gate.partitions(True)
+    gate.tell(3, ["trades-0"])
 
 
 AGAINST: dict[str, Callable[[Site], object]] = {
@@ -156,7 +174,32 @@ AGAINST: dict[str, Callable[[Site], object]] = {
         "BrokerRegistrationChange", broker=2, in_controlled_shutdown=1
     ),
     "it is fenced after the look": lambda site: site.kafka.before.update(
-        heartbeat=lambda: site.kafka.fence(2)
+        unfence=lambda: site.kafka.fence(2)
+    ),
+    "it is fenced before the ISR change": lambda site: site.kafka.before.update(
+        alter_isr=lambda: site.kafka.fence(2)
+    ),
+    "it is fenced before the paper leader": lambda site: site.kafka.before.update(
+        fence=lambda: site.kafka.fence(2)
+    ),
+    "it restarts emptied before the ISR change": lambda site: site.kafka.before.update(
+        alter_isr=lambda: emptied(site)
+    ),
+    "it restarts emptied after the look": lambda site: site.kafka.before.update(
+        unfence=lambda: emptied(site)
+    ),
+    "its new disk is not the one that Kafka assigned": lambda site: site.kafka.start(2, 9),
+    "min ISR is lowered, and the last member may only sleep": lambda site: site.kafka.configure(
+        LOWER
+    ),
+    "it may not have replayed a restored min ISR": lambda site: site.kafka.configure(
+        {CLUSTER: {f"{notes.RESTORING}3.a": "1"}}
+    ),
+    "min ISR is lowered after the look": lambda site: site.kafka.before.update(
+        unfence=lambda: site.kafka.configure(LOWER)
+    ),
+    "min ISR is lowered under the ISR change": lambda site: site.kafka.before.update(
+        alter_isr=lambda: site.kafka.configure(LOWER)
     ),
 }
 
@@ -165,8 +208,8 @@ AGAINST: dict[str, Callable[[Site], object]] = {
 def test_nobody_is_elected_if(why: str, site: Site) -> None:
     site.cut()
     AGAINST[why](site)
-    site.turns(1, 2)
-    assert (site.leader, site.kafka.partition().replicas) == (NO_LEADER, (1, 2, 3))
+    site.turns(1, 2, seconds=20)
+    assert site.kafka.partition()[:3] == ((1, 2, 3), (3,), NO_LEADER)
 
 
 def test_a_doubt_ends_once_the_replica_was_in_sync_again(site: Site) -> None:
@@ -176,107 +219,168 @@ def test_a_doubt_ends_once_the_replica_was_in_sync_again(site: Site) -> None:
     assert site.leader == 2
 
 
-def test_an_election_is_not_sent_late(site: Site) -> None:
+def test_a_doubt_that_is_noted_after_the_look_counts(site: Site) -> None:
+    """The image may be older than the registration of the process that answers."""
     site.cut()
-    site.kafka.before["reorder"] = lambda: site.clock.sleep(elector.FRESH + 0.1)
-    site.turns()
-    assert site.kafka.asked[2:5] == ["reorder", "heartbeat", "elect"], "but after a new look"
+    site.kafka.before["unfence"] = lambda: emptied(site) or kept.vouch(site.folder / "2", {})
+    site.turns(2, seconds=elector.WAIT + elector.STAGGER + 0.5)
+    assert site.kafka.partition().isr == (3,), "the ISR change names the epoch from before"
 
 
-def test_nor_after_somebody_else_has_changed_the_order(site: Site) -> None:
+@pytest.mark.parametrize("step", STEPS)
+@pytest.mark.parametrize("dies", [False, True], ids=["times out", "its guardian dies"])
+def test_a_handover_ends_although_a_step(site: Site, step: str, dies: bool) -> None:
     site.cut()
-    back = {"image": lambda: site.kafka.change(replicas=[1, 2, 3])}
-    site.kafka.before["reorder"] = lambda: site.kafka.before.update(back)
-    site.turns()
-    assert site.leader == 2
+    site.kafka.before[step] = fail
+    assert site.turns(2, seconds=elector.WAIT + elector.STAGGER + 0.5) == []
+    if dies:
+        site.guardians[2] = site.guardian(2)
+        site.kafka.fence(3)  # its session expires
+    done = site.turns(2)
+    assert (site.leader, site.kafka.live([3])) == (2, [])
+    assert len(done) == (not dies or step != "fence")
 
 
-def test_a_broker_is_not_deregistered_while_its_election_is_on_the_way(site: Site) -> None:
+def test_a_broker_that_has_come_back_meanwhile_is_not_fenced_late(site: Site) -> None:
     site.cut()
-    said = []
-    site.kafka.before["elect"] = lambda: site.runs.remove(2) or said.append(site.deregister(2))
+    site.kafka.before["alter_isr"] = fail
+    site.turns(2, seconds=elector.WAIT + elector.STAGGER + 0.5)
+    site.clock.sleep(elector.FENCE_WITHIN)
     site.turns(2)
-    assert (site.leader, said[0][0]) == (2, False)
-    assert site.deregister(2)[0]
+    assert site.leader == 3
 
 
-@pytest.mark.parametrize("gone", ["fenced", "unregistered"])
-def test_a_replica_that_starts_during_the_election_does_not_win_it(site: Site, gone: str) -> None:
+UNUSABLE: dict[str, Callable[[Controller], object]] = {
+    "unregistered": lambda kafka: kafka.unregister(3, 1.0),
+    "stopped in order": lambda kafka: kafka.write(
+        "BrokerRegistrationChange", broker=3, in_controlled_shutdown=1
+    ),
+    "on another disk": lambda kafka: kafka.start(3, 9) or kafka.fence(3),
+}
+
+
+@pytest.mark.parametrize("how", UNUSABLE)
+def test_the_last_member_is_registered_on_paper_if_it_is(site: Site, how: str) -> None:
     site.cut()
-    site.kafka.fence(1)
-    if gone == "unregistered":  # as its gate leaves it, a moment before it starts
-        site.kafka.unregister(1, 1.0)
-    site.kafka.before["elect"] = lambda: site.kafka.start(1)
-    site.turns(2)
-    assert site.leader == (2 if gone == "fenced" else NO_LEADER)
-    if gone == "unregistered":
-        site.kafka.start(1)
-        site.turns(2)
-        assert site.leader == 2
-
-
-@pytest.mark.parametrize("min_isr", ["2", "3"], ids=["behind", "eligible, but perhaps emptied"])
-def test_an_election_that_hit_another_replica_is_an_alarm(
-    site: Site, capsys: pytest.CaptureFixture[str], min_isr: str
-) -> None:
-    site.kafka.configure({(TOPIC, "trades"): {"min.insync.replicas": min_isr}})
-    site.cut()
-    site.kafka.before["elect"] = lambda: site.kafka.fence(2)
-    assert site.turns(2) == []
-    assert "alarm unclean-election: " in capsys.readouterr().err
-
-
-def test_an_election_whose_answer_was_lost_is_reported(site: Site) -> None:
-    site.cut()
-    site.kafka.before["elect"] = lambda: site.kafka.change(isr=[2], leader=2) or fail()
-    assert [action.do for action in site.turns()] == ["elect"]
-
-
-@pytest.mark.parametrize("leads", [2, 3])
-def test_the_order_comes_back_though_the_guardian_died_midway(site: Site, leads: int) -> None:
-    site.cut()
-    site.kafka.before["elect"] = fail
-    site.turns(seconds=elector.WAIT + elector.STAGGER + 0.5)
-    site.turns(1, seconds=2 * elector.LINGER)
-    assert site.kafka.partition()[:3] == ((2, 3, 1), (3,), NO_LEADER), "not before it has a leader"
-    site.guardians[2] = site.guardian(2)
-    if leads == 3:
-        site.kafka.start(3)
-    site.turns(leads, seconds=2 * elector.LINGER)
-    assert (site.leader, site.kafka.partition().replicas) == (leads, (1, 2, 3))
-    assert site.kafka.now.notes == {}
-
-
-def test_a_reordering_that_arrives_late_is_undone(site: Site) -> None:
-    site.cut()
+    UNUSABLE[how](site.kafka)
+    site.kafka.sessions = {3}
     site.turns()
-    site.kafka.change(replicas=[2, 3, 1])
-    site.turns()
-    assert site.kafka.partition().replicas == (1, 2, 3)
+    assert site.leader == NO_LEADER, "a process that has a session keeps its registration"
+    site.kafka.sessions.clear()
+    site.turns(seconds=0.5)
+    assert (site.leader, site.kafka.now.brokers[3][-2:]) == (2, (True, False))
 
 
-def test_a_reassignment_in_flight_ends_before_the_order_comes_back(site: Site) -> None:
-    site.kafka.start(4)
-    site.kafka.change(replicas=[1, 2, 4, 3], adding=[4], removing=[3])
+def test_attempts_that_fail_leave_the_last_member_time_to_register(site: Site) -> None:
     site.cut()
-    site.turns()
-    assert site.kafka.partition()[:3] == ((2, 3, 1, 4), (2,), 2)
-    site.kafka.change(replicas=[2, 1, 4], isr=[2, 1, 4], adding=[], removing=[])
-    site.turns()
-    assert site.kafka.partition().replicas == (1, 2, 4)
+    site.kafka.alter_isr = lambda *_: fail()
+    site.turns(seconds=120)
+    assert 3 < site.kafka.asked.count("unfence") < 12
 
 
-def test_an_unregistered_replica_in_the_way_is_named_with_a_remedy_that_works(
+def test_with_min_isr_lowered_the_gates_word_is_waited_for(
     site: Site, capsys: pytest.CaptureFixture[str]
 ) -> None:
     site.cut()
-    site.kafka.unregister(3, 1.0)
-    site.turns(seconds=elector.STUCK + 1)
-    assert site.leader == NO_LEADER
-    assert capsys.readouterr().err.count("or stop broker 1 until") == 1
-    site.kafka.fence(1)
+    site.kafka.configure(LOWER)
+    site.turns()
+    assert (site.kafka.asked, site.kafka.partition().eligible) == ([], (2, 3))
+    assert capsys.readouterr().err.count("or power it off and run standfastctl rescue") == 1
+    held(site)
+    site.kafka.before["alter_isr"] = fail  # a paper leader that is off ends no eligibility
     site.turns()
     assert site.leader == 2
+
+
+def test_a_gate_gives_its_word_once_and_only_for_a_last_member(site: Site) -> None:
+    held(site)
+    assert site.kafka.asked == []
+    site.cut()
+    held(site)
+    held(site)
+    assert site.kafka.asked == ["register"]
+    site.kafka.start(3)
+    assert not site.kafka.now.off(3)
+
+
+def lowers(site: Site, me: int) -> list[str]:
+    """The topics that a guardian would lower, if it saw no other broker."""
+    quorum = site.guardians[me]
+    seen = quorum.whole(quorum.look())
+    silent = dict.fromkeys({1, 2, 3} - {me}, 99.0)
+    return [*decide(me, 2, replace(seen, registered=frozenset({me}), silent=silent), 0.0).topics]
+
+
+def lead_another_partition(site: Site, broker: int) -> None:
+    fields = {"replicas": [1, 2, 3], "isr": [broker], "leader": broker, "leader_epoch": 0}
+    site.kafka.write(
+        "Partition", topic_id=b"trades".ljust(16, b"."), partition=1, partition_epoch=0, **fields
+    )
+
+
+@pytest.mark.parametrize("me", [1, 2])
+def test_a_last_stand_waits_for_the_handover(site: Site, me: int) -> None:
+    site.cut()
+    lead_another_partition(site, me)
+    assert lowers(site, me) == []
+    with pytest.raises(Unknown, match="about to be handed over"):
+        site.guardians[me].apply(Action("lower", "", {"trades": ALONE}, Record(me, 0.0, {})))
+    site.turns()
+    assert (site.leader, lowers(site, me)) == (2, ["trades"])
+
+
+def test_but_not_for_ever(site: Site) -> None:
+    site.cut()
+    lead_another_partition(site, 1)
+    site.turns(1, seconds=elector.POSTPONE + 1)
+    assert lowers(site, 1) == ["trades"]
+
+
+def test_a_lowering_is_not_sent_on_an_old_image(site: Site) -> None:
+    site.guardians[1].look()
+    site.cut()
+    site.clock.sleep(elector.FRESH + 0.1)
+    with pytest.raises(Unknown, match="about to be handed over"):
+        site.guardians[1].apply(Action("lower", "", {"trades": ALONE}, Record(1, 0.0, {})))
+
+
+def test_a_broker_that_leads_nothing_does_not_lower_a_topic_that_waits(site: Site) -> None:
+    site.cut()
+    site.kafka.fence(2)
+    assert lowers(site, 1) == []
+
+
+def test_what_an_earlier_release_left_of_a_reordering_does_no_harm(site: Site) -> None:
+    site.kafka.change(replicas=[3, 1, 2], directories=[disk(3), disk(1), disk(2)])
+    site.kafka.configure({CLUSTER: {notes.ORDER + "trades-0": "1,2,3"}})
+    site.cut()
+    site.turns()
+    assert (site.kafka.partition()[:3], site.kafka.now.notes) == (((3, 1, 2), (2,), 2), {})
+
+
+# --- alarms ---
+
+
+def test_each_unclean_election_is_an_alarm_once(
+    site: Site, capsys: pytest.CaptureFixture[str]
+) -> None:
+    site.cut()
+    site.turns()
+    assert "alarm" not in capsys.readouterr().err
+    site.kafka.change(isr=[1], leader=1, recovering=1)
+    site.guardians[2] = site.guardian(2)  # it was down at that time
+    site.turns(2)
+    assert capsys.readouterr().err.count("alarm unclean-election: ") == 1
+
+
+@pytest.mark.parametrize("feature", ["eligible.leader.replicas.version", "kraft.version"])
+def test_an_unsupported_feature_is_an_alarm(
+    site: Site, capsys: pytest.CaptureFixture[str], feature: str
+) -> None:
+    for level, said in ((1, f"alarm unsupported-feature: {feature} is 1"), (0, "over unsupported")):
+        site.kafka.write("FeatureLevel", name=feature, level=level)
+        site.turns(1)
+        assert capsys.readouterr().err.count(said) == 1
 
 
 # --- the end of a last stand ---
@@ -320,6 +424,18 @@ def test_the_history_outlasts_a_guardian(site: Site) -> None:
     flip(site.folder / "2" / kept.CHECKPOINT, 70)
     site.guardian(2)
     assert site.opened[-1] == Image(default_min_isr=2)
+
+
+@pytest.mark.parametrize("history", [False, True])
+def test_an_earlier_releases_checkpoint_is_kept_while_it_has_history(site: Site, history: bool):
+    site.kafka.fence(*(1, 2) * history)
+    old = json.loads(site.kafka.now.dump())
+    old["brokers"] = {number: fields[:4] for number, fields in old["brokers"].items()}
+    del old["topics"]["trades"][2]["0"][9:]
+    kept._write(site.folder / "2" / kept.CHECKPOINT, json.dumps(old))
+    site.guardian(2)
+    found = [of.partitions[0].eligible for of in site.opened[-1].topics.values()]
+    assert found == [(2, 3)] * history, "else it is read anew, with the replicas' directories"
 
 
 @pytest.mark.parametrize(
@@ -386,3 +502,38 @@ def test_a_choice_is_void_once_another_replica_has_led(site: Site) -> None:
     site.kafka.fence(3)
     site.turns(1)
     assert site.leader == NO_LEADER
+
+
+def test_a_choice_says_that_the_last_member_is_off_and_outlasts_its_other_handovers(
+    site: Site,
+) -> None:
+    site.kafka.create("quotes", [1, 2, 3], SAFE)
+    site.cut()
+    site.kafka.configure(LOWER)
+    rescue = connect("kraft", [])
+    rescue.choose("quotes", 0, 1, held=False)
+    site.kafka.before["fence"] = lambda: rescue.choose("trades", 0, 1, held=False)
+    site.turns(1, seconds=10)
+    assert [site.kafka.partition(name).leader for name in ("quotes", "trades")] == [1, 1]
+
+
+def test_a_choice_is_not_carried_out_while_the_last_member_reads_the_metadata(site: Site) -> None:
+    site.cut()
+    site.kafka.state = site.kafka.state._replace(fetched_ago={3: 0.4})
+    connect("kraft", []).choose("trades", 0, 1, held=False)
+    site.turns(1)
+    assert (site.leader, site.kafka.now.off(3)) == (NO_LEADER, False)
+
+
+def test_a_rescue_that_did_not_end_makes_no_replica_eligible(site: Site) -> None:
+    site.cut()
+    connect("kraft", []).choose("trades", 0, 1, held=False)
+    site.kafka.before["fence"] = lambda: site.kafka.fence(1)
+    site.turns(1)
+    assert site.kafka.partition().eligible == (2, 3)
+
+
+def test_no_replica_can_be_chosen_for_an_empty_isr(site: Site) -> None:
+    site.kafka.change(isr=[], leader=NO_LEADER)
+    with pytest.raises(Unknown, match="see the runbook's unsupported-feature"):
+        connect("kraft", []).choose("trades", 0, 1, held=True)
