@@ -30,7 +30,7 @@ unsupported-feature:
   means: somebody raised `eligible.leader.replicas.version` or `kraft.version`, as `kafka-features.sh upgrade` does
   after: at once
   by: guardian
-  do: "[lower the first again; the second cannot be lowered](kraft.md#features-that-must-stay-off)"
+  do: "[disable the first again; the second cannot be lowered](kraft.md#features-that-must-stay-off)"
 gate-kafka:
   means: the start gate holds a broker back, because it would lead with a damaged replica
   after: a minute after the start at most

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import jinja2
 
+from standfastctl.cluster import advice
 from standfastctl.cluster.inventory.check_unsupported import IPV6, IPV6_ADDRESS
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.inventory.strict_yaml import read
@@ -89,6 +90,8 @@ def main(
     _validate(files)
     _write(folder, files)
     print(f"Created in {folder}:", *files, sep="\n  ")
+    for line in advice.of_size(metadata, len(brokers), "init again with --metadata kraft"):
+        print(line)
     steps = [] if folder.resolve() == Path.cwd() else [f"cd {shlex.quote(str(folder))}"]
     if not hosts:
         steps.append(f"# edit {INVENTORY}: the hosts' addresses, and firewall.controllers")

@@ -460,7 +460,7 @@ def test_that_was_every_row(whole: Drill) -> None:
     elsewhere = {"ensemble", "unsafe-topics", "outgrown"}
     elsewhere |= {"salvage", "truncated", "rollback", "older-disk"}  # test_older_disks.py
     if whole.cluster.metadata == "kraft":
-        # One needs a race and one a bug in Kafka: a unit test has the alarm, rules.yml the rule.
-        elsewhere |= {"unclean-election", "metadata-errors"}
+        # tests/servers/test_kraft_ladder.py raises the first two, and rules.yml has the last.
+        elsewhere |= {"unclean-election", "unsupported-feature", "metadata-errors"}
     causes = {one.cause for one in alarms_of(whole.cluster)}
     assert causes - {row(c).cause for c in whole.since} == elsewhere

@@ -12,13 +12,16 @@ consumers/standfast/kraft/partition.py:
     - why: After a rescue the others' records are cut off.
       text: " or (led and now.leader not in before.eligible)"
       becomes: ""
+    - why: A rescue that stops halfway makes no incomplete replica eligible.
+      text: if before is not None and off
+      becomes: if False
 
 consumers/standfast/kraft/image.py:
   tests: [standfast/quorum/test_kraft]
   without:
     - why: A leader that has not replayed the restored min ISR may still acknowledge alone.
-      text: if len(now.isr) < min_isr and notes.restoring(
-      becomes: if False and notes.restoring(
+      text: return 1 if restoring else
+      becomes: return 1 if False else
 
 consumers/standfast/quorum/election.py:
   tests: [standfast/quorum/test_kraft]
@@ -36,8 +39,14 @@ consumers/standfast/quorum/election.py:
       text: saved.get(topic, image.topics[topic].config)
       becomes: image.topics[topic].config
     - why: An operator's choice is void once another replica has led.
-      text: " and epoch == str(partition.leader_epoch)"
-      becomes: ""
+      text: if 0 <= since <= partition.paper_epochs else
+      becomes: if True else
+    - why: The last member leaves the ISR only for a replica that Kafka lets lead.
+      text: if not online(image, me, partition)
+      becomes: if False
+    - why: A last member that may only sleep does not lead on paper under a lowered min ISR.
+      text: if acknowledges_alone(image, name, last) and
+      becomes: if False and
 
 consumers/standfast/quorum/elector.py:
   tests: [standfast/quorum/test_kraft]
@@ -45,27 +54,25 @@ consumers/standfast/quorum/elector.py:
     - why: A registration from before a power cut has not passed its gate.
       text: questions.kafka_metadata(self._local.address, ANSWER)
       becomes: pass
-    - why: The broker is not deregistered while its election is on the way.
-      text: with kept.lock(self._local.home, 0)
-      becomes: if True
-    - why: Its session does not expire meanwhile.
-      text: if self._controllers.heartbeat(self._me, epoch, False, ANSWER)
+    - why: The replica is judged once the paper leader leads.
+      text: |-
+        found = self._electable(image)
+                if led
+      becomes: |-
+        found = election.narrowed(image)
+                if led
+    - why: The ISR change names the process whose doubts were read.
+      text: "self._me: mine}"
+      becomes: "self._me: image.brokers[self._me].epoch}"
+    - why: An ISR change that a lowering overtook is taken back.
+      text: "self._alter(image, last, {last: epoch}, unsafe)"
+      becomes: pass
+    - why: A broker that reads the metadata is not off, whatever an operator says.
+      text: if off and self._controllers.state
+      becomes: if False and self._controllers.state
+    - why: Min ISR is not lowered while a handover may be on its way.
+      text: if now - self._expected.get(n, now) < POSTPONE
       becomes: if False
-    - why: An election is sent only if its own replica is first.
-      text: in found.items() if self._first(image, name, p)}
-      becomes: in found.items()}
-    - why: A fenced replica ahead may be active when Kafka elects.
-      text: return partition.replicas[0] == self._me
-      becomes: return election.queue(image, partition)[0] == self._me
-    - why: An eligible replica that was elected by accident may have been emptied.
-      text: "(NO_LEADER, *before.isr)"
-      becomes: "(NO_LEADER, *before.eligible)"
-    - why: An election is not sent on an old image.
-      text: if ready and time.monotonic() - began <= FRESH
-      becomes: if ready
-    - why: The order does not go back under another guardian's election.
-      text: elif partition.leader != self._me or partition.adding
-      becomes: elif partition.adding
     - why: Only a broker that has replayed a restored min ISR confirms it.
       text: " if applied(self._local.address, key)]"
       becomes: "]"
@@ -85,12 +92,25 @@ consumers/standfast/quorum/kraft.py:
     - why: A damaged broker does not make itself the last member of an ISR.
       text: if intact and not mine.fenced
       becomes: if not mine.fenced
+    - why: Nor is it lowered on an image from before the handover was in sight.
+      text: "self._may_lower(names[at : at + CHUNK])"
+      becomes: pass
     - why: A restoring that arrives late leaves no topic lowered without its note.
       text: for key, alone in ALONE.items()
       becomes: for key, alone in ALONE.items() if own.get(key) == alone
     - why: History that was folded with another default min ISR is not believed.
       text: image = None  # its history rests on the other value
       becomes: pass
+
+consumers/standfast/gate/decide.py:
+  tests: [standfast/gate/test_broker_kraft]
+  without:
+    - why: With Kafka's ELR, a damaged broker outside an empty ISR would be elected.
+      text: if damaged and not in_sync
+      becomes: if False
+    - why: A late ISR change cannot add a broker whose gate is about to repair it.
+      text: if damaged and me in others.registered
+      becomes: if False
 
 consumers/standfast/quorum/kept.py:
   tests: [standfast/quorum/test_kraft, standfast/gate/test_broker_kraft]

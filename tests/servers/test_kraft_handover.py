@@ -26,9 +26,15 @@ from standfast.quorum import election, elector, kept
 from standfast.quorum import kraft as quorum
 from standfast.quorum.interface import Local
 from standfastctl.connect import authority
-from tests.servers import kraft
-from tests.servers.ensemble import PATIENCE, eventually, until
+from tests.servers import ensemble, kraft
+from tests.servers.ensemble import eventually, until
 
+PATIENCE = 300.0  # seconds: six servers start at once
+PATIENT = {
+    "broker.session.timeout.ms": "15000",
+    "controller.quorum.request.timeout.ms": "4000",
+    "initial.broker.registration.timeout.ms": "300000",
+}
 RECORDS, ALONE = [b"%d" % number for number in range(20)], [b"alone"] * 5
 EMPTY, COMPLETE, LAST = 1, 2, 3
 UNFENCE, ALTER, FENCE = STEPS = ("unfence", "alter", "fence")
@@ -212,13 +218,17 @@ class Site:
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder = tmp_path_factory.mktemp("handover")
-    cluster = kraft.cluster(3, 3, folder / "authority")
-    patient = {"controller.quorum.fetch.timeout.ms": "3000"}
+    cluster = kraft.cluster(3, 3, folder / "authority", kraft.PATIENT | PATIENT)
+    patient = {
+        "controller.quorum.fetch.timeout.ms": "5000",
+        "controller.quorum.election.timeout.ms": "2000",
+    }
     cluster = replace(cluster, controller=replace(cluster.controller, settings=patient))
     with pytest.MonkeyPatch.context() as patch, kraft.Servers(folder) as servers:
         patch.setenv(clients.IDENTITY, str(authority.operator(cluster)))
+        patch.setattr(ensemble, "PATIENCE", PATIENCE)
         patch.setattr(quorum, "HOME", folder / "none")
-        for name, seconds in {"ANSWER": 20, "STAGGER": 0, "FENCE_WITHIN": 2 * PATIENCE}.items():
+        for name, seconds in {"ANSWER": 30, "STAGGER": 0, "FENCE_WITHIN": 2 * PATIENCE}.items():
             patch.setattr(elector, name, seconds)
         servers.start(cluster)
         made = Site(servers, cluster)

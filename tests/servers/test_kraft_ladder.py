@@ -24,11 +24,11 @@ from standfast.kraft import notes
 from standfast.kraft.controllers import Controllers, Declined
 from standfast.kraft.image import NO_LEADER, Image, Partition
 from standfast.on_disk import formatted, metadata_log, small_files
-from standfast.quorum import elector
+from standfast.quorum import elector, hazards
 from standfast.quorum import kraft as quorum
 from standfast.quorum.connect import connect
 from tests.servers import kraft
-from tests.servers.ensemble import PATIENCE
+from tests.servers.ensemble import PATIENCE, eventually
 from tests.unit.election_base import Model
 
 RECORDS = [b"%d" % number for number in range(10)]
@@ -250,6 +250,38 @@ def test_the_first_intact_broker_leads_after_a_power_cut_and_a_rescue_overrules_
         assert rescue.choose("trades", 0, 2, held=False) is None
     it.guard((2,), lambda: it.in_sync(2) and not notes.under(notes.RESCUED, it.image().notes))
     assert it.partition().eligible == (2,)
+
+
+@pytest.mark.drill
+def test_with_every_feature_raised_the_gates_still_judge_and_alarms_tell(
+    site: Callable[[int], Site], capsys: pytest.CaptureFixture[str]
+) -> None:
+    it = site(2)
+    for feature in hazards.UNSUPPORTED:
+        it.controllers.raise_feature(feature, 1, PATIENCE)
+    it.guard(
+        (2,), lambda: hazards.UNSUPPORTED.keys() <= it.guardians[2].quorum._image.features.keys()
+    )
+    assert "alarm unsupported-feature: " in capsys.readouterr().err
+    it.servers.controller(it.cluster, "kafka1")  # its next vote is written in the new version
+    it.servers.wait("kafka1")
+    eventually(it.image)
+    vote = it.servers.metadata("kafka1") / metadata_log.FOLDER / metadata_log.VOTE
+    assert json.loads(vote.read_text())["data_version"] == 1
+    assert metadata_log.vote(vote.parent) == it.controllers.state.epoch
+
+    it.die(2, 1)
+    assert it.partition().isr == ()
+    it.empty(1)
+    it.start(2)
+    assert it.gate(1, deadline=2) == 1
+    it.controllers.elect([("trades", 0)], True, PATIENCE)  # the manual's way out
+    it.guard((2,), lambda: it.in_sync(2))
+    it.guard((2,), lambda: True)
+    assert "alarm unclean-election: " in capsys.readouterr().err
+    it.start(1)
+    it.guard((), lambda: it.in_sync(1, 2))
+    assert it.read(1) == RECORDS
 
 
 @pytest.mark.drill

@@ -52,6 +52,12 @@ def test_the_ensemble_is_odd_and_at_most_five(hosts, witnesses, voters, create):
     assert len(create(",".join(addresses[:hosts]), ",".join(addresses[hosts:])).voters) == voters
 
 
+@pytest.mark.parametrize(("hosts", "mode"), [(3, "zookeeper"), (4, "zookeeper"), (4, "kraft")])
+def test_above_three_brokers_it_advises_kraft(hosts, mode, create, capsys):
+    create(",".join(f"10.0.0.{n}" for n in range(1, hosts + 1)), metadata=mode)
+    assert ("--metadata kraft" in capsys.readouterr().out) == ((hosts, mode) == (4, "zookeeper"))
+
+
 def test_without_hosts_it_says_what_to_edit(create, capsys):
     assert create("", user="admin").ssh.user == "admin"
     assert "# edit inventory/production.yml" in capsys.readouterr().out

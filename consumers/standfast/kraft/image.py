@@ -71,6 +71,7 @@ class Image:
     # Dynamic settings by broker id as text; "" has the defaults for all.
     broker_configs: dict[str, dict[str, str]] = field(default_factory=dict)
     default_min_isr: int = 1  # that of the brokers' files, which the log does not have
+    unknown: tuple[int, ...] = ()  # the types of the records that were skipped
     _names: dict[str, str] = field(default_factory=dict, repr=False, compare=False)  # by topic id
 
     @property
@@ -153,6 +154,7 @@ class Image:
         """The reverse of dump. Raises OSError if `text` is no checkpoint of this format."""
         try:
             found = json.loads(text)
+            found["unknown"] = tuple(found.get("unknown", ()))  # an earlier release noted none
             if found.pop("format") != _FORMAT or found.keys() != json.loads(cls().dump()).keys() - {
                 "format"
             }:
@@ -200,6 +202,8 @@ class Image:
                 self._partition(kind == "Partition", of, offset)
             case "Config" if of["kind"] in (TOPIC, BROKER):
                 self._config(of, offset)
+            case "Unknown":
+                self.unknown = tuple(sorted({*self.unknown, of["type"]}))
 
     def _partition(self, whole: bool, of: Values, offset: int) -> None:
         name = self._names[id_text(of["topic_id"])]

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 # Features that must stay at level 0, and what a higher one costs.
 UNSUPPORTED = {
-    "eligible.leader.replicas.version": "no guardian can hand over a partition after a power cut",
+    "eligible.leader.replicas.version": "Kafka may elect outside the ISR, and no guardian can",
     "kraft.version": "standfastctl last-stand cannot narrow the quorum",
 }
 

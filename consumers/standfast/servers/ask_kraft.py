@@ -117,4 +117,5 @@ def registry(informed: Sequence[str], every: Sequence[str], timeout: float) -> A
         "controller": controllers.state.leader,
         "last_stand": notes.last_stand(image.notes),
         "features": image.features,
+        "unknown": list(image.unknown),
     }

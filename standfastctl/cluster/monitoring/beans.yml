@@ -42,7 +42,7 @@ kafka-controller:
   active_controller: ["kafka.controller:type=KafkaController,name=ActiveControllerCount", Value, 1, Whether this controller is the active one.]
   offline_partitions: ["kafka.controller:type=KafkaController,name=OfflinePartitionsCount", Value, 1, Partitions without a leader. Every controller counts them.]
   not_preferred_leaders: ["kafka.controller:type=KafkaController,name=PreferredReplicaImbalanceCount", Value, 1, Partitions that their preferred replica does not lead. Every controller counts them.]
-  unclean_elections_total: ["kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec", Count, 1, "Leaders that were elected outside the ISR, as every controller counts them. A guardian's election after a power cut is one, and loses nothing."]
+  unclean_elections_total: ["kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec", Count, 1, "Leaders that were elected outside the ISR, as every controller counts them. Standfast never causes one."]
   fenced_brokers: ["kafka.controller:type=KafkaController,name=FencedBrokerCount", Value, 1, Brokers that are registered but starting or silent.]
   metadata_errors_total: ["kafka.controller:type=KafkaController,name=MetadataErrorCount", Value, 1, Errors of this controller in processing the metadata log.]
   timed_out_heartbeats_total: ["kafka.controller:type=KafkaController,name=TimedOutBrokerHeartbeatCount", Value, 1, Heartbeats of brokers that this controller did not handle in time.]

@@ -96,7 +96,7 @@ ladder:
   Min ISR now: [none, "{{topic}}", "min by (topic) (standfast_topic_min_in_sync_replicas{@})"]
   Guardians that the quorum answers: [none, "{{host}}", "standfast_guardian_informed{@}"]
   Restarts: [none, "{{unit}}", "sum by (unit) (increase(standfast_unit_restarts_total{@}[@]))"]
-  Unclean elections (a guardian's are safe): [none, elections, "max(increase(kafka_unclean_elections_total{@}[@]))"]
+  Unclean elections: [none, elections, "max(increase(kafka_unclean_elections_total{@}[@]))"]
 
 producers:
   Relays down: [wrong, "", 'count(up{@, role="producer"}) - (sum(standfast_relay_up{@}) or vector(0))']

@@ -66,7 +66,7 @@ class Narrowed:
 class Registry:
     """What the voters hold of Kafka: live brokers by id as "host:port", and the active controller's
     id (Cluster.controller_ids). KRaft also has `fenced` brokers, which are registered but starting
-    or silent, and the level of each of its `features`.
+    or silent, the level of each of its `features`, and the `unknown` types of its records.
     """
 
     brokers: Mapping[int, str] = field(default_factory=dict)
@@ -76,6 +76,7 @@ class Registry:
     last_stand: LastStand | None = None
     fenced: frozenset[int] = frozenset()
     features: Mapping[str, int] = field(default_factory=dict)
+    unknown: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -135,6 +135,7 @@ def _registry(answer: Answer) -> Registry:
             last_stand=last_stand(answer["last_stand"]),
             fenced=frozenset(map(int, answer["fenced"])),
             features={name: int(level) for name, level in answer["features"].items()},
+            unknown=tuple(map(int, answer.get("unknown", ()))),
         )
     nodes = answer["nodes"]
     brokers = {

@@ -21,6 +21,7 @@ from standfastctl.cluster.plan import (
     occupied,
     producers,
     racks,
+    untested,
     upgrade,
 )
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
@@ -138,6 +139,7 @@ def plan(
                 if r.allow in allowed
             ),
             *surplus,
+            *untested.notes(sets, seen.registry),
             *left_alone.notes(cluster, seen),
             *_upgrade(seen, rolled),
             *metadata_version.stands(cluster, seen),

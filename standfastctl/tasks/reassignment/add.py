@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from standfastctl import connect, resume, tasks
+from standfastctl.cluster import advice
 from standfastctl.cluster.reassignment.spread import spread
 from standfastctl.errors import ending
 from standfastctl.tasks.deploy import deploy
@@ -29,6 +30,8 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
             seen = movement.whole(but=cluster.hosts[host])
         moves = movement.planned(seen)
         show(console, moves, movement.name, movement.rate)
+        for line in advice.of_size(cluster.metadata, len(cluster.hosts), "standfastctl migrate"):
+            console.print(line)
         if dry:
             return 0
         if (bare or moves) and not tasks.may(cluster, yes, "add", "Go on?"):

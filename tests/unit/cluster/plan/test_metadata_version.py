@@ -8,6 +8,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from standfast.kraft.image import Image
+from standfast.kraft.records import Record, decode
 from standfast.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers
 from standfastctl.cluster.files.render import file_sets
@@ -15,7 +17,7 @@ from standfastctl.cluster.model import Controller
 from standfastctl.cluster.observed.seen import Registry, Snapshot, TopicsSeen
 from standfastctl.cluster.plan import metadata_version
 from standfastctl.cluster.plan.plan import plan
-from standfastctl.cluster.settings.protocol import FIRST, LEVELS, newest
+from standfastctl.cluster.settings.protocol import FIRST, LEVELS, SHIPPED, newest
 from standfastctl.cluster.status.notes import metadata_pinned
 from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks.roll import finalize, roll
@@ -62,6 +64,24 @@ def raised(found):
 def test_the_versions_are_those_of_the_format_and_of_the_shipped_kafka():
     assert newest(METADATA_VERSION) == FIRST
     assert newest(servers.place("kafka4").stem.removeprefix("kafka-")) == [*LEVELS][-1]
+    ours = [f"kafka-{'.'.join(map(str, version))}" for version in SHIPPED.values()]
+    assert ours == [servers.place(pom).stem for pom in ("kafka", "kafka4")]
+
+
+@pytest.mark.parametrize("archive", [OLD, NEW, "4.4.1", "4.10.0"])
+def test_the_plan_warns_of_a_newer_kafka_than_was_tested(archive):
+    warned = [note for note in planned(running(OLD), 30, archive).notes if "warning" in note]
+    assert len(warned) == (archive not in (OLD, NEW))
+    assert all(f"Kafka {archive} is newer than {NEW}" in note for note in warned)
+
+
+def test_and_of_metadata_records_that_it_does_not_know():
+    image = Image()
+    image.apply(Record(*decode(bytes([1, 99, 0]))))
+    found = replace(
+        seen(running(OLD), 30), registry=Registry(unknown=Image.load(image.dump()).unknown)
+    )
+    assert "has records of type 99, which" in plan(*asked(OLD), found, []).notes[0]
 
 
 @pytest.mark.parametrize("level", [30, None])

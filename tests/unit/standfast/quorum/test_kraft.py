@@ -431,7 +431,7 @@ def test_an_earlier_releases_checkpoint_is_kept_while_it_has_history(site: Site,
     site.kafka.fence(*(1, 2) * history)
     old = json.loads(site.kafka.now.dump())
     old["brokers"] = {number: fields[:4] for number, fields in old["brokers"].items()}
-    del old["topics"]["trades"][2]["0"][9:]
+    del old["topics"]["trades"][2]["0"][9:], old["unknown"]
     kept._write(site.folder / "2" / kept.CHECKPOINT, json.dumps(old))
     site.guardian(2)
     found = [of.partitions[0].eligible for of in site.opened[-1].topics.values()]

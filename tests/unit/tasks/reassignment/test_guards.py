@@ -114,6 +114,11 @@ def test_guardians_are_rolled_before_replicas_move(world, monkeypatch):
     assert world.did == ["roll", "move"]
 
 
+def test_a_fourth_broker_on_zookeeper_comes_with_advice(world, capsys):
+    assert add.main("kafka4", dry=True, rate="32MB", yes=False) == 0
+    assert "Use KRaft: standfastctl migrate" in " ".join(capsys.readouterr().out.split())
+
+
 def test_a_guardian_knows_the_brokers_of_the_file_that_it_runs_with():
     assert unaware(HEALTHY, LAB.hosts.values(), [1, 2, 3]) == []
     found = unaware(HEALTHY, LAB.hosts.values(), [1, 2, 3, 4])
