@@ -15,11 +15,11 @@ from pathlib import Path
 
 import jinja2
 
-from standfastctl.cluster import advice
 from standfastctl.cluster.inventory.check_unsupported import IPV6, IPV6_ADDRESS
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.inventory.strict_yaml import read
 from standfastctl.cluster.problems import InventoryError, shown
+from standfastctl.cluster.reassignment import advice
 from standfastctl.errors import RefusedError, ToolError, die
 from standfastctl.paths import HOME
 

@@ -13,7 +13,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
-from itertools import count
 
 import pytest
 from confluent_kafka import TopicPartition
@@ -52,7 +51,7 @@ class Site:
     """
 
     def __init__(self, servers: kraft.Servers, cluster: kraft.Cluster) -> None:
-        self.servers, self.cluster, self.topics = servers, cluster, count()
+        self.servers, self.cluster = servers, cluster
         self.addresses = list(cluster.controllers.values())
         self.controllers = Controllers(self.addresses)
         self.before: dict[str, Callable[[], object]] = {}
@@ -112,10 +111,10 @@ class Site:
             self.servers.broker(self.cluster, f"kafka{LAST}")
             self.servers.wait(f"broker-kafka{LAST}")
         self.active(EMPTY, COMPLETE, LAST)
-        admin, own = clients.admin([self.address(COMPLETE)], log_level=0), {"flush.messages": "1"}
+        admin, own = clients.admin([self.address(COMPLETE)]), {"flush.messages": "1"}
         if self.topic:
             admin.delete_topics([self.topic])[self.topic].result(PATIENCE)
-        self.topic = f"trades{next(self.topics)}"
+        self.topic = f"trades{self.image().offset}"
         made = NewTopic(self.topic, 1, replica_assignment=[[EMPTY, COMPLETE, LAST]], config=own)
         admin.create_topics([made])[self.topic].result(PATIENCE)
         self.silence(EMPTY)
@@ -136,7 +135,7 @@ class Site:
 
     def write(self, broker: int, values: list[bytes], seconds: float = PATIENCE) -> int:
         """Return how many were acknowledged."""
-        own = {"acks": "all", "enable.idempotence": "false", "log_level": "0"}
+        own = {"acks": "all", "enable.idempotence": "false"}
         own |= {"topic.metadata.refresh.interval.ms": "500", "retry.backoff.max.ms": "200"}
         producer, errors = clients.producer(own, [self.address(broker)]), []
         for value in values:
@@ -147,7 +146,7 @@ class Site:
         return acknowledged
 
     def read(self, broker: int) -> list[bytes]:
-        own = {"enable_partition_eof": "true", "log_level": 0}
+        own = {"enable_partition_eof": "true"}
         with closing(clients.reader("none", [self.address(broker)], **own)) as consumer:
             consumer.assign([TopicPartition(self.topic, 0, 0)])
             found = []

@@ -32,12 +32,15 @@ def complete(partition: Partition, me: int, doubted: int | None, flushed: bool) 
 
 
 def narrowed(image: Image) -> dict[str, Partition]:
-    """The partitions whose ISR is down to its last member."""
+    """The partitions whose ISR is down to its last member. After a restore it may have several
+    that never registered: the first then counts as the last.
+    """
+    live = {number for number, broker in image.brokers.items() if not broker.fenced}
     return {
         f"{name}-{number}": partition
         for name, topic in image.topics.items()
         for number, partition in topic.partitions.items()
-        if len(partition.isr) == 1
+        if partition.isr and live.isdisjoint(partition.isr[1:])
     }
 
 
@@ -104,7 +107,7 @@ def acknowledges_alone(image: Image, name: str, leader: int) -> bool:
 
 def obstacle(image: Image, name: str, partition: Partition, me: int) -> str:
     """Why an electable partition cannot be handed over to `me` as it is, with the remedy; or ""."""
-    (last,) = partition.isr
+    last = partition.isr[0]
     if not online(image, me, partition):
         return (
             f"Kafka has its replica in a log directory that broker {me} no longer has; "

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from standfastctl import connect, resume, tasks
-from standfastctl.cluster import advice
+from standfastctl.cluster.reassignment import advice
 from standfastctl.cluster.reassignment.spread import spread
 from standfastctl.errors import ending
 from standfastctl.tasks.deploy import deploy

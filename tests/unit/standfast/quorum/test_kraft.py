@@ -533,6 +533,15 @@ def test_a_rescue_that_did_not_end_makes_no_replica_eligible(site: Site) -> None
     assert site.kafka.partition().eligible == (2, 3)
 
 
+def test_a_choice_is_elected_if_a_restored_isr_never_came_back(site: Site) -> None:
+    for broker in (2, 3):
+        site.kafka.unregister(broker, 1.0)
+    site.kafka.change(isr=[2, 3], leader=NO_LEADER)
+    connect("kraft", []).choose("trades", 0, 1, held=False)
+    site.turns(1)
+    assert site.kafka.partition()[1:3] == ((1,), 1)
+
+
 def test_no_replica_can_be_chosen_for_an_empty_isr(site: Site) -> None:
     site.kafka.change(isr=[], leader=NO_LEADER)
     with pytest.raises(Unknown, match="see the runbook's unsupported-feature"):
