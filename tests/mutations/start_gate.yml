@@ -4,7 +4,7 @@ consumers/standfast/gate/broker.py:
   tests: [standfast/gate/test_broker, standfast/gate/test_decide]
   without:
     - why: A broker learns that a copy is missing which ZooKeeper holds to be in sync.
-      text: names = {name for name, state in seen.states.items() if me in state.isr}
+      text: names = {name for name, state in seen.states.items() if me in (state.isr or state.replicas)}
       becomes: names = set()
     - why: Copies that lie there out of sync are looked at as well, and mended.
       text: names |= set(data.partitions()) & seen.states.keys()
@@ -59,8 +59,8 @@ consumers/standfast/gate/decide.py:
   tests: [standfast/gate/test_decide, standfast/gate/test_broker]
   without:
     - why: A damaged copy that is the last one in sync does not lead.
-      text: return Step.HELD
-      becomes: return Step.START
+      text: "if not rest:\n            return Step.HELD"
+      becomes: "if not rest:\n            return Step.START"
     - why: A broker with a damaged copy waits while another of the set may lead.
       text: return Step.AWAIT_LEADER if led and not others.controlled else rest
       becomes: return rest

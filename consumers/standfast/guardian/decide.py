@@ -64,7 +64,9 @@ def decide(me: int, default: int, seen: Sight, at: float) -> Action:
     saved = dict(record.topics) if record else {}
     changes: dict[str, Change] = {}
     for name, topic in seen.topics.items():
-        if topic.postponed or me not in alone(topic, seen, name in saved).values():
+        if topic.postponed:
+            continue
+        if me not in alone(topic, seen, name in saved).values():
             continue
         if name not in saved and _wants(topic, default) > 1:
             saved[name] = {key: topic.own.get(key) for key in ALONE}

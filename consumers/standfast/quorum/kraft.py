@@ -2,6 +2,8 @@
 
 A dead broker is fenced, not unregistered. A fence names the registration's epoch, so a late one
 cannot hit the next process.
+
+Over 300 lines: one class implements the whole interface, on one image of the metadata.
 """
 
 from __future__ import annotations
@@ -62,9 +64,7 @@ class KRaftQuorum:
         if local and image and image.default_min_isr != local.min_isr:
             image = None  # its history rests on the other value
         self._hazards = Hazards(image.offset if image else 0)
-        if local and image and kept.outdated(image):
-            image = None
-        self._open(image)
+        self._open(None if local and image and kept.outdated(image) else image)
         self._read_at = self._saved = -SAVE  # monotonic
         self._left = False  # whether `cut` has fenced this host's broker since the last read
 
