@@ -7,6 +7,7 @@ can wake it. With `failover` the active controller falls silent at the same mome
 
 from __future__ import annotations
 
+import math
 import shutil
 import signal
 import time
@@ -32,6 +33,7 @@ PATIENCE = 300.0  # seconds: six servers start at once
 PATIENT = {
     "broker.session.timeout.ms": "15000",
     "controller.quorum.request.timeout.ms": "4000",
+    "offsets.topic.num.partitions": "1",
     "initial.broker.registration.timeout.ms": "300000",
 }
 RECORDS, ALONE = [b"%d" % number for number in range(20)], [b"alone"] * 5
@@ -66,6 +68,9 @@ class Site:
 
     def partition(self) -> Partition:
         return self.image().topics[self.topic].partitions[0]
+
+    def exists(self) -> bool:
+        return self.topic in self.image().topics
 
     def freeze(self, name: str) -> None:
         self.servers.running[name].send_signal(signal.SIGSTOP)
@@ -112,11 +117,15 @@ class Site:
             self.servers.wait(f"broker-kafka{LAST}")
         self.active(EMPTY, COMPLETE, LAST)
         admin, own = clients.admin([self.address(COMPLETE)]), {"flush.messages": "1"}
-        if self.topic:
-            admin.delete_topics([self.topic])[self.topic].result(PATIENCE)
         self.topic = f"trades{self.image().offset}"
         made = NewTopic(self.topic, 1, replica_assignment=[[EMPTY, COMPLETE, LAST]], config=own)
-        admin.create_topics([made])[self.topic].result(PATIENCE)
+        # An answer may be lost while the controllers settle after a failover.
+        until(
+            lambda: (
+                admin.create_topics([made])[self.topic].exception(PATIENCE) and not self.exists()
+            )
+        )
+        until(lambda: not self.exists() or len(self.partition().isr) != 3)
         self.silence(EMPTY)
         assert self.write(COMPLETE, RECORDS) == len(RECORDS)
         until(lambda: len(self.partition().isr) != 2)
@@ -157,7 +166,8 @@ class Site:
     def guardian(self, broker: int = COMPLETE) -> quorum.KRaftQuorum:
         home = self.servers.folder / f"guardian-{broker}"
         shutil.rmtree(home, ignore_errors=True)
-        kept.vouch(home, {})
+        others = (name for name in self.image().topics if name != self.topic)
+        kept.vouch(home, {f"{name}-{n}": 2**62 for name in others for n in range(50)})  # in doubt
         local = Local(broker, self.address(broker), home, home, 2, True)
         made = quorum.KRaftQuorum(self.addresses, local)
         its = made._controllers
@@ -192,6 +202,8 @@ class Site:
         with closing(self.guardian(broker)) as guardian:
 
             def turn() -> object:
+                if done():
+                    guardian._elector._retry[LAST] = math.inf, 0  # it begins no other
                 with suppress(OSError):
                     guardian.look()
                     guardian.elect()
@@ -350,6 +362,7 @@ def test_what_it_acknowledges_under_a_lowered_min_isr_stays(it: Site, step: str,
 @drill
 def test_without_those_checks_it_is_lost(it: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(election, "acknowledges_alone", lambda *_: False)
+    it.at(UNFENCE, False, lambda: it.freeze(f"broker-kafka{COMPLETE}"))  # it sends no fetch ahead
     it.at(ALTER, False, lambda: it.lower() or wakes(it, len(ALONE)))
     it.hand_over()
 

@@ -117,7 +117,12 @@ class Controller:
         if broker in self.sessions or self.live([broker]):
             return False
         disks = [id_bytes(of) for of in image.directories(broker)]
-        self._register(broker, "127.0.0.1:0", OFF if off else PAPER, disks)
+        self._register(
+            broker,
+            address(broker if broker in image.brokers else min(image.brokers)),
+            OFF if off else PAPER,
+            disks,
+        )
         return True
 
     def heartbeat(

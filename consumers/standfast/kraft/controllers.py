@@ -147,12 +147,14 @@ class Controllers:
     def register(self, image: Image, broker: int, off: bool, timeout: float) -> bool:
         """Replace a broker's registration by a fenced one on paper; see image.PAPER. Returns False
         if the present one has a session, as that of any process has that reaches the controller.
+        Some broker must be registered.
         """
         incarnation = (OFF if off else PAPER).ljust(10) + os.urandom(6)
-        listeners = dict.fromkeys(name for of in image.brokers.values() for name in of.endpoints)
+        # Without an address of its own it gets another broker's, which tells clients to try again.
+        listeners = (image.brokers.get(broker) or next(iter(image.brokers.values()))).endpoints
         directories = [records.id_bytes(of) for of in image.directories(broker)] or [os.urandom(16)]
         request = requests.broker_registration(
-            broker, image.cluster_id, incarnation, listeners or ["SSL"], image.features, directories
+            broker, image.cluster_id, incarnation, listeners, image.features, directories
         )
         response = self._change(lambda _: request, schemas.BROKER_REGISTRATION, timeout)
         _complain(response, f"to register broker {broker}", HAS_SESSION)

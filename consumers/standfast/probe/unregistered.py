@@ -106,10 +106,11 @@ class OnKRaft(Unregistered):
         if served and self._lists_itself():
             return True
         try:
-            found = self._image(ANSWER).brokers.get(self._server.broker_id)
+            brokers = self._image(ANSWER).brokers
         except OSError:
             return None  # no quorum, or this machine is cut off
-        return None if found and not found.paper else False  # one on paper is no process's
+        real = [number for number, of in brokers.items() if not of.paper]  # else no process has it
+        return None if self._server.broker_id in real else False
 
     def _lists_itself(self) -> bool:
         """The broker's own view, which spares the controllers a request while all is well."""

@@ -232,14 +232,18 @@ def broker_registration(
     broker: int,
     cluster: str,
     incarnation: bytes,
-    listeners: Iterable[str],
+    listeners: Mapping[str, str],
     features: Mapping[str, int],
     directories: Iterable[bytes],
 ) -> Request:
-    """Each listener is at port 0 of loopback, where nothing can listen. Names no rack."""
-    nowhere = _compact_text("127.0.0.1") + pack(">Hh", 0, 1) + TAGS  # 1: TLS
+    """`listeners` has "host:port" by name; each speaks TLS. Names no rack."""
+
+    def listener(name: str, address: str) -> bytes:
+        host, _, port = address.rpartition(":")
+        return _compact_text(name) + _compact_text(host) + pack(">Hh", int(port), 1) + TAGS
+
     content = pack(">i", broker) + _compact_text(cluster) + incarnation
-    content += _compact_array(_compact_text(name) + nowhere for name in listeners)
+    content += _compact_array(map(listener, listeners, listeners.values()))
     content += _compact_array(
         _compact_text(name) + pack(">hh", level, level) + TAGS for name, level in features.items()
     )

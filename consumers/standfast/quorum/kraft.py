@@ -201,7 +201,7 @@ class KRaftQuorum:
         """
         image = self._image
         last = any((of := election.named(image, name)) and of.isr == (me,) for name in damaged)
-        if last and not image.off(me):
+        if last and image.brokers and not image.off(me):
             with _asking():
                 self._controllers.register(image, me, True, SLOW)
 
