@@ -66,6 +66,10 @@ class Site:
     def image(self) -> Image:
         return self.controllers.image(PATIENCE)
 
+    def notes(self) -> list[str]:
+        """The guardians' notes. Those of the disks stay."""
+        return [key for key in self.image().notes if not key.startswith(notes.DISK)]
+
     def partition(self) -> Partition:
         return self.image().topics["trades"].partitions[0]
 
@@ -182,7 +186,7 @@ def test_a_crash_a_last_stand_and_the_way_back(site: Callable[[int], Site]) -> N
         it.controllers.heartbeat(1, old.epoch, True, PATIENCE)  # a deregistration that is late
     it.guard((2,), lambda: "restore" in it.did(2))
     assert notes.restoring(1, it.image().notes), "only its own guardian confirms for a broker"
-    it.guard((1, 2), lambda: not it.image().notes)
+    it.guard((1, 2), lambda: not it.notes())
     assert it.image().topics["trades"].config == {"min.insync.replicas": "2", "flush.messages": "1"}
     assert it.read(1) == [*RECORDS, b"alone"]
 
@@ -198,8 +202,9 @@ def test_two_of_three_stay_leaderless_until_the_complete_one_is_elected(
     it.guard((1,), after(elector.WAIT + 2 * elector.STAGGER))
     assert it.partition()[:3] == ((1, 2, 3), (3,), NO_LEADER), "Kafka waits for the dead one"
 
-    it.guard((1, 2), lambda: it.in_sync(1, 2) and not it.image().notes and it.did(2))
+    it.guard((1, 2), lambda: it.in_sync(1, 2) and not it.notes() and it.did(2))
     assert (it.did(1), it.did(2), it.partition().replicas) == ([], ["elect"], (1, 2, 3))
+    assert it.partition().unclean_at == -1
     it.write(1, b"again")
     assert it.read(1) == [*RECORDS, b"again"]
 
