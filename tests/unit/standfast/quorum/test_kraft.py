@@ -219,6 +219,13 @@ def test_a_doubt_ends_once_the_replica_was_in_sync_again(site: Site) -> None:
     assert site.leader == 2
 
 
+def test_the_replica_is_judged_again_once_the_paper_leader_leads(site: Site) -> None:
+    site.cut()
+    site.kafka.before["unfence"] = lambda: site.kafka.configure(LOWER)
+    site.turns()
+    assert site.kafka.asked == ["unfence", "fence"]
+
+
 def test_a_doubt_that_is_noted_after_the_look_counts(site: Site) -> None:
     """The image may be older than the registration of the process that answers."""
     site.cut()
