@@ -11,16 +11,28 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
-from dataclasses import fields
+from dataclasses import fields, replace
 from importlib import import_module
 from pathlib import Path
+from unittest import mock
 
 HERE = Path(__file__).resolve().parent
 ROWS = 'symbol,note\nA,first\nB,"two\nlines"\nC,third\n'
 TREE = {"/cluster/id": {"version": "1", "id": "xyz"}, "/config": "a text"}
+# By idempotency key, as Feed.send_batch takes them.
+BATCHES = {
+    "acknowledged": [(b"A", b"first", 1714521600000, [])],
+    "waiting": [(b"B", b"second", 1714521600001, [("desk", b"fx")]), (None, None, None, [])],
+}
+NODES = {
+    "/latest_producer_id_block": {"block_end": "1999"},
+    "/brokers/topics/trades": {"topic_id": "AAECAwQFBgcICQoLDA0ODw", "partitions": {"0": [2, 1]}},
+    "/config/topics/trades": {"config": {"retention.ms": "5"}},
+}
 
 
 def record(commit):
@@ -39,21 +51,28 @@ def record(commit):
 
 
 def write(commit):
-    from surface import surface
+    from surface import exists, surface
 
+    if exists("standfastctl.old_names"):
+        import_module("standfastctl.old_names").install()
     root, kept = Path.cwd(), Path("kept")
     kept.mkdir()
     to = HERE / commit
     shutil.rmtree(to, ignore_errors=True)
     to.mkdir()
     (to / "surface.txt").write_text("".join(f"{line}\n" for line in surface(root)))
-    examples = re.findall(r"```python\n(.*?)```", Path("README.md").read_text(), re.DOTALL)
+    pages = Path("README.md").read_text() + Path("consumers/README.md").read_text()
+    examples = re.findall(r"```python\n(.*?)```", pages, re.DOTALL)
     (kept / "producer.py").write_text(next(one for one in examples if "Feed(" in one))
     _stream(kept)
     _control_node(root, kept)
-    Path("inventory/hosts.py").unlink()
+    if exists("standfastctl.cluster.migration"):
+        _spool(kept)
+        _kraft_backup(kept)
+        _migration(root, kept)
+    others = shutil.ignore_patterns("__pycache__", "hosts.py", "schema.json")
     for path in map(Path, ("inventory", "build/lab", "kept")):
-        shutil.copytree(path, to / path.name, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(path, to / path.name, ignore=others)
 
 
 def _module(*names):
@@ -122,6 +141,55 @@ def _control_node(root, kept):
         about = {"name": cluster.name, "at": 1.0, "by": "ops"}
         backup = archive.Backup(about, TREE, {"kafka1": {"kafka/current": "abc"}}, files)
         (kept / "backup.tar.gz").write_bytes(archive.pack(backup))
+
+
+def _spool(kept):
+    """A spool as a killed feed leaves it: record 1 is acknowledged, and 2 to 4 wait."""
+    from confluent_kafka import Producer
+
+    from standfast.feed import Feed
+
+    kafka = Producer({"test.mock.num.brokers": 1, "log_level": 0})
+    (broker,) = kafka.list_topics("trades", timeout=20).brokers.values()
+    with Feed([f"{broker.host}:{broker.port}"], "trades", spool="spool", spool_bytes=2**20) as feed:
+        feed.send_batch(BATCHES["acknowledged"], "acknowledged")
+    # Without a routine checkpoint, the second key is in the segment alone.
+    with socket.socket() as down, mock.patch("standfast.spool.spool.Spool._checkpoint"):
+        down.bind(("127.0.0.1", 0))
+        feed = Feed([f"127.0.0.1:{down.getsockname()[1]}"], "trades", spool="spool")
+        feed.send_batch(BATCHES["waiting"], "waiting")
+        feed.wait_spooled(feed.send(b"C", b"third", bookmark=("rows", "3")))
+        (kept / "spool.json").write_text(json.dumps(feed.spool_state().as_json()))
+        shutil.make_archive(f"{kept}/spool", "gztar", base_dir="spool")
+        feed.close(0)
+
+
+def _kraft_backup(kept):
+    """A backup of KRaft's metadata, which has the topic of NODES."""
+    from standfast.kraft.summary import Summary
+    from standfastctl.tasks.backup import archive
+    from tests.unit.records_base import VERSION, config, partition, topic
+
+    summary = Summary()
+    for one in (VERSION, topic(), partition(2, 1), config("retention.ms", "5")):
+        summary.apply(one)
+    backup = archive.Backup({"name": "lab", "at": 1.0}, summary.content(), {}, {}, "kraft")
+    (kept / "backup-kraft.tar.gz").write_bytes(archive.pack(backup))
+
+
+def _migration(root, kept):
+    """What the control node and a host keep while a migration is taken back."""
+    from standfastctl.cluster.files.layout import MIGRATING
+    from standfastctl.cluster.inventory.load import load
+    from standfastctl.cluster.migration import facts, phases
+    from standfastctl.connect.inventory import MIGRATION, note
+    from tests.unit.migration_base import sets
+
+    cluster = load(root / "inventory/lab.yml")
+    noting = replace(cluster, security=replace(cluster.security, authority=kept))
+    note(noting, phases.RETURNING, MIGRATION)
+    (kept / MIGRATING).write_text(sets(phases.RETURNING)["base"].files[MIGRATING])
+    (kept / "migration.json").write_text(json.dumps(facts.of_zookeeper(NODES)))
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from invoke import Collection
 # A release need not have them all.
 LIBRARY = (
     "audit.union", "clients", "errors", "feed", "feed.figures", "feed.ledger", "ledger", "ranges",
-    "supervision", "union",
+    "spool.state", "supervision", "union",
 )  # fmt: skip
 WITH_OPTIONS = ("dist", "drills", "lab", "tests.verify")
 PROGRAMS = (

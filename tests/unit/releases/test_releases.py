@@ -22,25 +22,34 @@ from standfast import union
 from standfast.__main__ import main
 from standfast.audit.tally import tally
 from standfast.collect import config
-from standfast.feed import sender
+from standfast.feed import Feed, sender
 from standfast.ledger import acknowledgements, pauses, read_ledger
+from standfast.ranges import Ranges
+from standfast.records import record_of
 from standfast.servers import local
 from standfast.sinks.sqlite import SqliteSink
+from standfast.spool.state import SpoolState, read_state
 from standfast.supervision import Stop
 from standfast.topics import plan
 from standfastctl import commands, old_names
 from standfastctl.cli import arguments
+from standfastctl.cluster.files.layout import MIGRATING
 from standfastctl.cluster.files.render import Artifact, FileSet, file_sets
 from standfastctl.cluster.inventory.load import load
+from standfastctl.cluster.migration import facts, phases
 from standfastctl.cluster.plan import consent
 from standfastctl.cluster.plan.deployed import deployed
 from standfastctl.cluster.plan.refused import refusals
+from standfastctl.cluster.recovery.partitions import Copy
 from standfastctl.cluster.security import identities
 from standfastctl.connect import authority
+from standfastctl.connect.inventory import at_its_stage
 from standfastctl.paths import HOME
 from standfastctl.tasks.backup import archive
+from standfastctl.tasks.backup.stores import STORES
 from standfastctl.verify import __main__ as verify
 from standfastctl.verify import enforced
+from tests.unit import migration_base, records_base
 from tests.unit.inventory_base import loaded
 from tests.unit.kafka_base import Kafka, until
 from tests.unit.releases import record, surface
@@ -53,6 +62,10 @@ REPLACED = {"python -m dist --python="}  # by SUITE: an upgrade step in CHANGELO
 every = pytest.mark.parametrize("release", RELEASES, indirect=True)
 # The first release had no backups, no authority and no checks of a user's own.
 later = pytest.mark.parametrize("release", sorted({*RELEASES} - {"11328ce"}), indirect=True)
+# The second had no spool and no KRaft.
+recent = pytest.mark.parametrize(
+    "release", sorted({*RELEASES} - {"11328ce", "64134f1"}), indirect=True
+)
 
 
 @pytest.fixture
@@ -178,6 +191,25 @@ def test_its_ledger_is_resumed_with_exactly_the_rest(release, capsys, monkeypatc
     assert pauses(acknowledgements(ledger)).slowest > 0
 
 
+@recent
+def test_its_spool_sends_what_waits_under_its_id_and_knows_its_keys(release):
+    shutil.unpack_archive("spool.tar.gz")
+    kafka, left = Kafka(trades=1), SpoolState.from_json(stored("spool.json"))
+    assert read_state("spool") == replace(left, in_use=False)
+    assert keys(stored("spool.json")) <= keys(read_state("spool").as_json())
+    with Feed([kafka.bootstrap], "trades", spool="spool") as feed:
+        receipts = [feed.send_batch(batch, key) for key, batch in record.BATCHES.items()]
+        assert (receipts, feed.bookmarks()) == ([(1, 1, True), (2, 3, True)], {"rows": "3"})
+        new = feed.send(b"D", b"fourth")
+    log = [record_of(message) for message in kafka.log("trades")]
+    assert [(one.feed, one.sequence, one.key, one.value) for one in log] == [
+        (left.feed, 2, b"B", b"second"), (left.feed, 3, None, None),
+        (left.feed, 4, b"C", b"third"), (feed.id, new, b"D", b"fourth"),
+    ]  # fmt: skip
+    assert (log[0].event_time, log[0].headers[0]) == (1714521600001, ("desk", b"fx"))
+    assert read_state("spool").acknowledged == Ranges([(1, 4), (new, new)])
+
+
 @every
 def test_its_sink_opens_whole(release):
     with closing(sqlite3.connect("sink.db")) as database:
@@ -235,6 +267,33 @@ def test_its_backup_opens_whole(release):
     assert backup.about == {"name": "lab", "at": 1.0, "by": "ops"}
     assert "inventory/lab.yml" in backup.files
     assert backup.files == {name: (release / name).read_bytes() for name in backup.files}
+
+
+@recent
+def test_its_backup_of_kraft_gives_a_restore_its_topics(release):
+    backup = archive.unpack(Path("backup-kraft.tar.gz").read_bytes(), "backup-kraft.tar.gz")
+    store = STORES[backup.metadata]
+    settings = store.topic_configs(backup.tree)
+    assert (backup.metadata, settings) == ("kraft", {"trades": {"retention.ms": "5"}})
+    disks = {n: {"trades-0": Copy(3, 9, 3, topic_id=records_base.ID)} for n in (1, 2)}
+    made = store.restored(backup.tree, disks, settings, {}, 2.0)
+    for one in (records_base.topic(), records_base.config("retention.ms", "5")):
+        assert one[:2] in made.records
+
+
+@recent
+def test_a_migration_that_it_began_goes_on(release):
+    cluster = migration_base.inventories()[1]
+    cluster = replace(cluster, security=replace(cluster.security, authority=Path.cwd()))
+    assert at_its_stage(cluster).migrating == phases.RETURNING
+    base = replace(
+        migration_base.sets(phases.MOVED)["base"], files={MIGRATING: Path(MIGRATING).read_text()}
+    )
+    seen = {"kafka1": replace(machine(), sets={"base": set_seen(base)})}
+    assert phases.standing(seen) == {"kafka1": phases.RETURNING}
+    copied = archive.unpack(Path("backup-kraft.tar.gz").read_bytes(), "backup").tree
+    before = stored("migration.json")
+    assert len(before) == 4 and facts.lost(before, facts.of_kraft(copied, {}, 2000)) == []
 
 
 @later
