@@ -158,7 +158,7 @@ def test_no_spooled_record_is_lost_or_stored_twice(ground, producers, figure):
         verdicts, state = app.verdicts(), app.spool()
         print(f"{app}: {app.repeated} retries were known as repeats; {verdicts}")
         assert judge.problems(verdicts) == []
-        assert {record.feed for record in app.records} == {state["feed"]}
+        assert {record.feed.partition(".")[0] for record in app.records} == {state["feed"]}
         assert state["damaged"] == state["set_aside"] == []
         first = app.records[0].sequence
         wait_until(lambda a=app, n=first: oldest_segment(ground, a) > n, LONG, "a deleted segment")

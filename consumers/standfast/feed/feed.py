@@ -32,7 +32,7 @@ from standfast.feed.pump import Callbacks, Pump
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
 from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER, check_feed_name
-from standfast.spool import aside
+from standfast.spool import aside, openings
 from standfast.spool.frames import pack_headers
 from standfast.spool.spool import Receipt, Spool, TooLarge
 
@@ -97,7 +97,7 @@ class Feed:
         self.settings = dict(settings or clients.default_settings("producer"))
         clients.refuse_risky(self.settings, accept_risk)
         self.topic, self.drain, self._stop = topic, drain, stop
-        self.id = f"{name}-{secrets.token_hex(4)}"
+        self.id = f"{name}-{secrets.token_hex(openings.ID_BYTES)}"
         if when_full not in ("block", "raise"):
             raise UserError("when_full", f'must be "block" or "raise", is {when_full!r}')
         if spool is not None and (ledger is not None or resume):
@@ -145,7 +145,7 @@ class Feed:
 
     def _open_spool(self, spool: Spool) -> None:
         found = spool.state()
-        self._spool, self.id, self.done = spool, spool.feed, found.acknowledged
+        self._spool, self.id, self.done = spool, spool.id_of(spool.last + 1), found.acknowledged
         self._lost_before = spool.lost
         self.next_sequence, self.sent = spool.last + 1, len(found.waiting)
         if self.sent:
@@ -312,6 +312,10 @@ class Feed:
         if self._spool is None:
             raise UserError(what, "needs a spool: make the Feed with spool=DIR")
         return self._spool
+
+    def id_of(self, n: int) -> str:
+        """The feed id of record `n`. It is not `id` if an earlier feed spooled that record."""
+        return self._spool.id_of(n) if self._spool else self.id
 
     def spool_state(self) -> SpoolState | None:
         """What the spool holds, or None without one."""

@@ -60,7 +60,6 @@ class Pump:
 
     def __init__(self, spool: Spool, sender: Sender) -> None:
         self._spool, self._sender = spool, sender
-        self._id = spool.feed.encode()
         self._offered: list[Outgoing] = []  # read, and not taken by the sender yet
 
     def turn(self) -> Acknowledged | None:
@@ -83,9 +82,11 @@ class Pump:
         return sender.serve(0)
 
     def _read(self) -> list[Outgoing]:
-        records, feed = [], self._id
+        records, frames = [], self._spool.take()
+        # They are of one segment, and so of one opening.
+        feed = self._spool.id_of(frames[0][1]).encode() if frames else b""
         stamped, stamp = None, b""
-        for _, number, _, when, key, value, packed, _ in self._spool.take():
+        for _, number, _, when, key, value, packed, _ in frames:
             if when != stamped:
                 stamped, stamp = when, b"%d" % when
             own = {FEED_HEADER: feed, SEQUENCE_HEADER: b"%d" % number, EVENT_TIME_HEADER: stamp}

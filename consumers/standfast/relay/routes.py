@@ -91,9 +91,8 @@ class Routes:
     def _spool(self, topic: str, records: list[body.Record], key: str | None) -> Response:
         try:
             feed, (first, last, repeated) = self._spools.send(topic, records, key)
-        except KeyReused:
-            what = "was used for other records: retry with the same records, or use a new key"
-            return refusal(422, "Idempotency-Key", what)
+        except KeyReused as error:
+            return refusal(422, "Idempotency-Key", error.what)
         except RecordRefused as error:
             return refusal(413, "body", str(error))
         except SpoolFull as error:

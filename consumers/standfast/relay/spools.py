@@ -45,11 +45,12 @@ class Spools:
                 say(f"{path}: no --topic names this folder, and it is not sent: {error}", 3)
 
     def send(self, topic: str, records: list[Record], key: str | None) -> tuple[str, Receipt]:
-        """Spool a batch. Returns the feed's id and the receipt; raises as `Feed.send_batch`."""
+        """Spool a batch. Returns its feed id and the receipt; raises as `Feed.send_batch`."""
         feed, thread = self._feeds[topic], threading.get_ident()
         self._sending[thread] = time.monotonic()
         try:
-            return feed.id, feed.send_batch(records, idempotency_key=key)
+            receipt = feed.send_batch(records, idempotency_key=key)
+            return feed.id_of(receipt.first), receipt
         finally:
             del self._sending[thread]
 

@@ -20,8 +20,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from standfast.spool.frames import Position
+    from standfast.spool.openings import Openings
 
-VERSION = 1
+VERSION = 2
 LINE = re.compile(rb"standfast-spool ([0-9a-f]{8}) ((\d+) (.*))\n")
 STATE_FILES = ("state.0", "state.1")
 RESERVED = 65_536  # bytes of a state file: it is overwritten in place, so also on a full disk
@@ -46,6 +47,7 @@ class Checkpoint:
     head: tuple[int, int, int] = (0, 0, 0)  # a number, and a position at or before its record
     tail: Position = (0, 0)
     bookmarks: dict[str, str] = field(default_factory=dict)  # how far each input file is spooled
+    openings: Openings = ()  # a segment's first line has only its own
 
     @property
     def waiting(self) -> Ranges:
@@ -77,6 +79,8 @@ def load(path: Path) -> Checkpoint | None:
         raise UserError(str(path.parent), "is a spool of a newer release: update Standfast")
     fields = json.loads(found[4])
     fields |= {name: Ranges(fields[name]) for name in RANGES}
+    # In version 1 all records have the spool's id.
+    fields["openings"] = tuple(map(tuple, fields.get("openings", [(1, fields["feed"])])))
     return Checkpoint(**fields | {name: tuple(fields[name]) for name in ("head", "tail")})
 
 

@@ -51,6 +51,10 @@ def survey(folder: Path) -> Survey | None:
         raise UserError(str(folder), f"{what}: move the folder aside to start a new spool")
     if saved is None:
         return None
+    # These segments may be of openings that `saved` does not know.
+    later = (frames.segment_path(folder, n) for n in sizes if not copies or n >= saved.tail[0])
+    told = [one for path in later if (head := checkpoint.load(path)) for one in head.openings]
+    saved = replace(saved, openings=tuple(sorted(dict([*saved.openings, *told]).items())))
     found = Survey(saved, sizes, len(copies) < len(STATE_FILES))
     for first in sizes:
         if first >= saved.tail[0]:

@@ -25,10 +25,17 @@ from typing import TYPE_CHECKING, NamedTuple
 from standfast.errors import Failure, UserError
 from standfast.ranges import Ranges
 from standfast.records import LARGEST_RECORD
-from standfast.spool import aside, checkpoint, frames, keys, recovery, state
+from standfast.spool import aside, checkpoint, frames, keys, openings, recovery, state
 from standfast.spool.frames import MAGIC, RECORD
 from standfast.spool.reader import Reader
-from standfast.spool.writer import BOOKMARK_BYTES, BOOKMARK_ROOM, NO_SPACE, SpoolFull, Writer
+from standfast.spool.writer import (
+    BOOKMARK_BYTES,
+    BOOKMARK_ROOM,
+    NO_SPACE,
+    SpoolFull,
+    Writer,
+    disk_free,
+)
 from standfast.textfile import sync_folder
 
 if TYPE_CHECKING:
@@ -73,7 +80,7 @@ class Spool:
         if max_bytes is not None and max_bytes < LEAST_BYTES:
             raise UserError("the spool's bytes", f"must be {LEAST_BYTES} or more, is {max_bytes}")
         self.folder, self._give_up = folder, give_up
-        self._lock = threading.Lock()  # for the reader and the saved checkpoint
+        self._lock = threading.RLock()  # for the reader and the saved checkpoint
         self._keys = keys.Keys(folder)
         self._refused: dict[int, str] = {}  # described records that are yet to be written
         self._saved_at = self._routine_at = self._pause = 0.0
@@ -81,10 +88,15 @@ class Spool:
         try:
             self._open(topic, feed, max_bytes)
         except BaseException as error:
+            self._keys.close()
             if self._handle >= 0:
-                os.close(self._handle)
+                state.unlock(self._handle)
             if isinstance(error, BlockingIOError):
                 what = "another feed is using this spool: stop it, or name another folder"
+                shared = "several processes can share one spool through `standfast relay`"
+                raise UserError(str(folder), f"{what}; {shared}") from error
+            if isinstance(error, sqlite3.Error):
+                what = f"its idempotency keys cannot be read ({error}): check its disk"
                 raise UserError(str(folder), what) from error
             if isinstance(error, OSError):
                 raise UserError(str(folder), f"cannot be a spool: {error.strerror}") from error
@@ -111,14 +123,23 @@ class Spool:
             first, digest = keys.VALUE.unpack(value or b"")
             self._keys.recent[key or b""] = keys.Batch(first, last, digest, at)
         tail = saved.tail if found.keys else (saved.next, 0)
-        saved = replace(saved, max_bytes=max_bytes or saved.max_bytes, tail=tail)
+        self._keys.forget_from(saved.next)
+        oldest = saved.waiting.first() or saved.next
+        self._openings = openings.opened(saved.openings, saved.feed, saved.next, oldest)
+        saved = replace(
+            saved, max_bytes=max_bytes or saved.max_bytes, tail=tail, openings=self._openings
+        )
         self.feed, self.max_bytes = saved.feed, saved.max_bytes
-        self._writer = Writer(folder, saved, found.sizes)
+        self._writer = Writer(folder, saved, found.sizes, self._keys)
         self._reader = Reader(folder, saved, list(found.sizes))
         self._end = self._writer.durable.end  # of the log, as the saved checkpoint has it
         for _ in checkpoint.STATE_FILES:
             self._save(saved)
         sync_folder(folder)
+
+    def id_of(self, number: int) -> str:
+        """Return the feed id of the record with this number."""
+        return openings.id_of(self._openings, self.feed, number)
 
     # --- Appending ---
 
@@ -170,11 +191,8 @@ class Spool:
             )
             size += FRAME_BYTES + len(name) + keys.VALUE.size
         with writer.lock:
-            while not (known := self._known(name)) and size > writer.room:
+            while not (known := self._known(idempotency_key, name, digest)) and size > writer.room:
                 self._make_room(size)
-            if known and known.digest != digest:
-                what = f"was used for other records ({known.first}-{known.last}): choose a new key"
-                raise keys.KeyReused(f"idempotency key {idempotency_key!r}", what)
             if known:
                 return Receipt(known.first, known.last, True)
             first, last = writer.next, writer.next + len(entries) - 1
@@ -185,19 +203,37 @@ class Spool:
             if name:
                 value = keys.VALUE.pack(first, digest)
                 group.append(frames.body(frames.KEY, last, now, 0, name, value))
-                self._keys.recent[name] = keys.Batch(first, last, digest, now)
             writer.pending += group
             writer.room, writer.next = writer.room - size, last + 1
+            if name:  # only now: a signal handler may raise after any call
+                self._keys.add(name, keys.Batch(first, last, digest, now))
             writer.unsynced.set()
             return Receipt(first, last, False)
 
-    def _known(self, name: bytes) -> keys.Batch | None:
+    def _known(self, key: str | None, name: bytes, digest: bytes) -> keys.Batch | None:
+        """Return the batch that this one repeats, unless all of that is lost. Raises KeyReused."""
         self._writer.check()
         try:
-            return self._keys.find(name) if name else None
+            known = self._keys.find(name) if name else None
         except (sqlite3.Error, OSError) as error:
             what = f"its idempotency keys cannot be read: {error}"
             raise Failure(str(self.folder), what) from error
+        if known is None:
+            return None
+        numbers = Ranges([(known.first, known.last)])
+        if known.digest != digest:
+            what = f"was used for other records ({numbers.text()}): choose a new key"
+        elif not (lost := numbers & self.lost):
+            return known
+        elif lost == numbers:
+            return None
+        else:  # to spool it again would send the other records twice
+            places = Ranges((a - known.first, b - known.first) for a, b in lost).text()
+            what = (
+                f"its records {places} (counted from 0; sequences {lost.text()}) are damaged or "
+                "set aside, and the others are not: send only those, with a new key"
+            )
+        raise keys.KeyReused(f"idempotency key {key!r}", what)
 
     def _make_room(self, size: int) -> None:
         """Try once to make room, or wait a moment for it."""
@@ -338,7 +374,7 @@ class Spool:
         durable, before = writer.durable, writer.checkpoint
         if routine:
             self._attempt(self._set_aside)
-        indexed = routine and self._attempt(lambda: self._keys.index(durable.last))
+        indexed = routine and self._attempt(lambda: self._keys.index(durable.last, self._usable()))
         with self._lock:
             saved = replace(
                 before,
@@ -356,6 +392,11 @@ class Spool:
         # Also if there was no space for the checkpoint: this is what frees some.
         if done and (not writer.error or writer.checkpoint.waiting == saved.waiting):
             self._attempt(lambda: self._delete(done, saved.damaged))
+
+    def _usable(self) -> int:
+        """The spool's limit, or what its disk allows if that is less."""
+        used = sum(self._writer.sizes.copy().values()) + keys.index_bytes(self.folder)
+        return min(self.max_bytes, used + disk_free(self._handle))
 
     def _attempt(self, step: Callable[[], None]) -> bool:
         try:
@@ -418,9 +459,15 @@ class Spool:
         with suppress(Failure):
             self.maintain(now=True)
         self._keys.close()
-        os.close(self._handle)
-        self._handle = -1
+        handle, self._handle = self._handle, -1
+        state.unlock(handle)
         return self.error
+
+    def abandon(self) -> None:
+        """In a forked child: close its descriptors; the files and the lock stay as they are."""
+        self._writer.close_file()
+        if self._handle >= 0:
+            os.close(self._handle)
 
 
 def _encoded(source: str, place: str) -> tuple[bytes, bytes]:

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any, get_type_hints
 from standfast import textfile
 from standfast.errors import UserError
 from standfast.ranges import Ranges
-from standfast.spool import frames
+from standfast.spool import frames, keys
+from standfast.spool.openings import Openings
 from standfast.spool.recovery import survey
 
 if TYPE_CHECKING:
@@ -26,7 +27,8 @@ FLOCK = Struct("hhqqi4x")  # struct flock: type, whence, start, length, pid
 @dataclass(frozen=True)
 class SpoolState:
     """Each number of `spooled` is in exactly one of the four ranges after it. A number that is not
-    in `spooled` was never reported as spooled, and never sent.
+    in `spooled` was never reported as spooled, and never sent. `feed` is the spool's id, and
+    `openings` has the ids of its records.
     """
 
     feed: str
@@ -41,23 +43,28 @@ class SpoolState:
     bytes: int
     max_bytes: int
     dismissed: Ranges = field(default_factory=Ranges)  # lost in some way, and seen to
+    openings: Openings = ()
 
     @classmethod
     def from_json(cls, found: Any) -> SpoolState:
         """The reverse of `as_json`. Raises ValueError if `found` is malformed."""
         values: dict[str, Any] = {}
         try:
-            for name, kind in get_type_hints(cls).items():
+            hints = get_type_hints(cls)
+            del hints["openings"]  # an earlier release printed none
+            for name, kind in hints.items():
                 values[name] = Ranges(found[name]) if kind is Ranges else found[name]
                 if not isinstance(values[name], kind):
                     raise ValueError(f"a spool's {name} is {values[name]!r}")
+            values["openings"] = tuple((int(n), str(feed)) for n, feed in found.get("openings", ()))
         except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"not a spool's state: {error!r}") from error
         return cls(**values)
 
     def as_json(self) -> dict[str, object]:
         """Return what `standfast spool --json` prints: ranges are lists of [first, last]."""
-        return {k: v.pairs() if isinstance(v, Ranges) else v for k, v in vars(self).items()}
+        found = {k: v.pairs() if isinstance(v, Ranges) else v for k, v in vars(self).items()}
+        return found | {"openings": [list(one) for one in self.openings]}
 
 
 def read_state(folder: Path | str) -> SpoolState:
@@ -77,12 +84,13 @@ def read_state(folder: Path | str) -> SpoolState:
 def state_of(folder: Path, saved: Checkpoint, sizes: dict[int, int], in_use: bool) -> SpoolState:
     """Return the state that a checkpoint and the segments' sizes describe."""
     waiting = saved.waiting
-    oldest = waiting.first()
+    oldest, last = waiting.first(), saved.spooled.last() or 0
     return SpoolState(
         saved.feed, saved.topic, in_use,
         saved.spooled, saved.acknowledged, waiting, saved.set_aside, saved.damaged,
         None if oldest is None else _arrival(folder, saved, list(sizes), oldest),
-        sum(sizes.values()), saved.max_bytes, _dismissed(folder),
+        sum(sizes.values()) + keys.index_bytes(folder), saved.max_bytes, _dismissed(folder),
+        tuple(one for one in saved.openings if one[0] <= last),
     )  # fmt: skip
 
 
@@ -138,6 +146,15 @@ def lock(folder: Path) -> int:
         os.close(handle)
         raise
     return handle
+
+
+def unlock(handle: int) -> None:
+    """Unlock and close what `lock` returned, even if a forked child still has the descriptor."""
+    try:
+        fcntl.fcntl(handle, fcntl.F_OFD_SETLK, FLOCK.pack(fcntl.F_UNLCK, 0, 0, 0, 0))
+        fcntl.flock(handle, fcntl.LOCK_UN)
+    finally:
+        os.close(handle)
 
 
 def _in_use(folder: Path) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import os
+import sys
 import threading
 import time
 from contextlib import suppress
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from standfast.spool.checkpoint import Checkpoint
+    from standfast.spool.keys import Keys
 
 SEGMENT_BYTES = 16 * 2**20  # or an eighth of the spool, if that is less
 ALLOCATED_BYTES = 2**20  # at a time
@@ -48,11 +50,17 @@ class Durable(NamedTuple):
     bookmarks: dict[str, str]
 
 
+def disk_free(file: int) -> int:
+    """Return how many more bytes a spool may take of this file's disk; negative if too few."""
+    disk = os.fstatvfs(file)
+    return disk.f_bavail * disk.f_frsize - LEFT_FREE if disk.f_blocks else sys.maxsize
+
+
 class Writer:
     """The end of the log. Hold `lock` from `reserve` until the frames are added."""
 
-    def __init__(self, folder: Path, saved: Checkpoint, sizes: dict[int, int]) -> None:
-        self._folder, self.salt = folder, saved.salt
+    def __init__(self, folder: Path, saved: Checkpoint, sizes: dict[int, int], keys: Keys) -> None:
+        self._folder, self.salt, self._keys = folder, saved.salt, keys
         self.checkpoint = saved  # the latest, for the first line of a new segment
         self.sizes = sizes  # of the segments
         self._first = self.next = saved.next
@@ -89,6 +97,7 @@ class Writer:
                 self.begin()
             needed = size - self.room
             free = most - sum(self.sizes.values()) - frames.PAGE  # for the next segment's start
+            free -= self._keys.taken()
             if needed <= free:
                 self._allocate(needed, min(free, limit // 4, ALLOCATED_BYTES))
                 return
@@ -104,9 +113,7 @@ class Writer:
 
     def _allocate(self, needed: int, wanted: int) -> None:
         assert self._file is not None
-        disk = os.fstatvfs(self._file)
-        free = disk.f_bavail * disk.f_frsize - LEFT_FREE if disk.f_blocks else needed + wanted
-        if needed > free:
+        if needed > (free := disk_free(self._file)):
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         size = max(needed, min(wanted, free))
         os.posix_fallocate(self._file, self.sizes[self._segment], size)
@@ -116,6 +123,7 @@ class Writer:
     def begin(self) -> None:
         """Start a segment. A file of its name holds no spooled record. Raises OSError."""
         head = replace(self.checkpoint, spooled=self.spooled(self.durable.last), next=self.next)
+        head = replace(head, openings=head.openings[-1:])
         start = head.line() + checksummed(self.salt, [body(SYNCED, self.next - 1)])
         path = frames.segment_path(self._folder, self.next)
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o666)
@@ -139,9 +147,14 @@ class Writer:
             with suppress(OSError):  # zeros at a segment's end do no harm
                 os.ftruncate(self._file, self._offset)
                 self.sizes[self._segment] = self._offset
-            os.close(self._file)
-            self._file, self.room = None, 0
+            self.close_file()
             self.durable = self.durable._replace(end=(self.next, 0))
+
+    def close_file(self) -> None:
+        """Close the segment as it is."""
+        file, self._file, self.room = self._file, None, 0
+        if file is not None:
+            os.close(file)
 
     def sync(self, number: int, timeout: float | None = None) -> bool:
         """Return whether the records up to `number` are on disk within `timeout` seconds. Syncs
@@ -166,36 +179,41 @@ class Writer:
         ending.append(body(COMMIT, last))
         for source, place in places.items():
             bookmarks = bookmarked(bookmarks, source, place)
-        self.pending, self.bookmarks, self._syncing = [], {}, True
         self.room += len(places) * BOOKMARK_ROOM - sum(CHECK.size + len(frame) for frame in ending)
         self.room -= HEAD.size  # the SYNCED frame
         failure: BaseException | None = None
-        if not alone:
-            self.lock.release()
+        interrupted = False
+        # No call until the `try`: a signal handler may raise after each.
+        self.pending, self.bookmarks, self._syncing = [], {}, True
         try:
+            if not alone:
+                self.lock.release()
             group = checksummed(self.salt, [*pending, *ending])
             write(self._file, group, self._offset)
             os.fdatasync(self._file)
             # Needs no sync: where it survives, it tells damage in the group from a torn write.
             synced = checksummed(self.salt, [body(SYNCED, last)])
             write(self._file, synced, self._offset + len(group))
+            end = self._segment, self._offset + len(group) + HEAD.size
+            durable = Durable(last, end, bookmarks)
         except OSError as error:
             failure = error
-        except BaseException:  # KeyboardInterrupt: the next sync writes the group again
-            failure = InterruptedError()
+        except BaseException as error:  # KeyboardInterrupt: the next sync writes the group again
+            failure, interrupted = error, True
             raise
         finally:
-            if not alone:
-                self.lock.acquire()
-            self._syncing = False
-            if failure is None:
-                self._offset += len(group) + HEAD.size
-                self.durable = Durable(last, (self._segment, self._offset), bookmarks)
-            elif isinstance(failure, InterruptedError):
-                self.pending[:0], self.bookmarks = pending, places | self.bookmarks
-            else:
-                self.fail(failure)
-            self.changed.notify_all()
+            try:
+                if not alone:
+                    self.lock.acquire()
+            finally:  # again without a call, until the state is whole
+                self._syncing = False
+                if failure is None:
+                    self._offset, self.durable = durable.end[1], durable
+                elif interrupted:
+                    self.pending[:0], self.bookmarks = pending, places | self.bookmarks
+                else:
+                    self.fail(failure)
+                self.changed.notify_all()
 
     def fail(self, error: BaseException) -> None:
         """Stop for good: a second sync could succeed though the first one's pages are lost."""
@@ -216,8 +234,6 @@ class Writer:
             with suppress(Failure, OSError):
                 self.seal()
                 self.begin()
-            if self._file is not None:
-                os.close(self._file)
-            self._file, self.room = None, 0
+            self.close_file()
             self._closed = True
             self.changed.notify_all()

@@ -122,7 +122,8 @@ def through_spool(options: dict[str, Any]) -> None:
     with feed:
         for number, key, records in batches(options):
             receipt = feed.send_batch([(*one, None, ()) for one in records], idempotency_key=key)
-            report(feed.id, receipt.first, records, batch=number, repeated=receipt.repeated)
+            given = feed.id_of(receipt.first)
+            report(given, receipt.first, records, batch=number, repeated=receipt.repeated)
             single = trade(options["series"], time.time_ns())
             sequence = feed.send(*single)
             if not feed.wait_spooled(sequence, timeout=ANSWER_SECONDS):

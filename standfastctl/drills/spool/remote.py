@@ -23,7 +23,7 @@ from standfastctl.lab.machine import Lab
 from standfastctl.lab.shell import run
 from standfastctl.tasks.audit.audit import on_its_hosts
 
-# A relay keeps its feed's id for good: leave out what earlier applications sent through it.
+# A relay keeps its feed's id while it runs: leave out what earlier applications sent through it.
 EVENTS = """SELECT sequence, key, value FROM events
     WHERE feed = ? AND (sequence >= ? OR event_time >= ?)"""
 SIGNALLED = 128  # SSH's exit code is higher where a signal ended the command

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from standfast.errors import Failure, UserError
 from standfast.ranges import Gather, Ranges
 from standfast.records import record_of
 from standfast.servers.topic_log import EARLIEST, LATEST, Stretch, watermarks
+from standfast.spool import openings
 from standfast.spool.state import SpoolState
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
@@ -135,12 +137,17 @@ def _checked(
 ) -> Iterator[Followed]:
     logs: dict[str, Mapping[str, Ranges]] = {}
     for source, state in spools:
-        sink = total.feeds.get((state.feed, state.topic), FeedTotal())
+        own = partial(openings.own, state.openings, state.feed)
+        held = {feed: of for (feed, topic), of in total.feeds.items() if topic == state.topic}
+        sink = FeedTotal(
+            sequences=own({feed: of.sequences for feed, of in held.items()}),
+            dead=own({feed: of.dead for feed, of in held.items()}),
+        )
         found = account(state, sink, Ranges())
         if found.missing:
             if state.topic not in logs:
                 logs[state.topic] = uncollected(cluster, state.topic, audit)
-            found = account(state, sink, logs[state.topic].get(state.feed, Ranges()))
+            found = account(state, sink, own(logs[state.topic]))
         yield Followed(source, state.feed, state.topic, collector, found)
 
 

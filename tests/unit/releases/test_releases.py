@@ -195,12 +195,18 @@ def test_its_ledger_is_resumed_with_exactly_the_rest(release, capsys, monkeypatc
 def test_its_spool_sends_what_waits_under_its_id_and_knows_its_keys(release):
     shutil.unpack_archive("spool.tar.gz")
     kafka, left = Kafka(trades=1), SpoolState.from_json(stored("spool.json"))
-    assert read_state("spool") == replace(left, in_use=False)
+    found = read_state("spool")
+    assert (found.feed, found.acknowledged, found.waiting) == (
+        left.feed,
+        left.acknowledged,
+        left.waiting,
+    )
     assert keys(stored("spool.json")) <= keys(read_state("spool").as_json())
     with Feed([kafka.bootstrap], "trades", spool="spool") as feed:
         receipts = [feed.send_batch(batch, key) for key, batch in record.BATCHES.items()]
         assert (receipts, feed.bookmarks()) == ([(1, 1, True), (2, 3, True)], {"rows": "3"})
         new = feed.send(b"D", b"fourth")
+    assert feed.id_of(2) == left.feed != feed.id
     log = [record_of(message) for message in kafka.log("trades")]
     assert [(one.feed, one.sequence, one.key, one.value) for one in log] == [
         (left.feed, 2, b"B", b"second"), (left.feed, 3, None, None),

@@ -5,6 +5,7 @@ import os
 import shutil
 import sqlite3
 import threading
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,7 +15,7 @@ from hypothesis import strategies as st
 
 from standfast.errors import Failure, UserError
 from standfast.ranges import Ranges
-from standfast.spool import aside, checkpoint, frames, keys, reader, recovery, writer
+from standfast.spool import aside, checkpoint, frames, keys, openings, reader, recovery, writer
 from standfast.spool import spool as spools
 from standfast.spool.spool import Spool
 from standfast.spool.state import read_state
@@ -438,10 +439,142 @@ def test_a_second_feed_another_topic_and_a_newer_format_are_refused(tmp_path, mo
     with pytest.raises(UserError, match="spool of topic trades"):
         Spool(tmp_path, "quotes", "feed")
     with monkeypatch.context() as patch:
-        patch.setattr(checkpoint, "VERSION", 2)
+        patch.setattr(checkpoint, "VERSION", checkpoint.VERSION + 1)
         opened(tmp_path).close()
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     for use in (opened, read_state):
         with pytest.raises(UserError, match="newer release"):
             use(tmp_path)
     assert before == {path: path.read_bytes() for path in tmp_path.iterdir()}
+
+
+# --- Copies ---
+
+
+def sent(spool):
+    """The (id, number) of all that waits. It is then acknowledged, and the spool closed."""
+    pairs = [(spool.id_of(number), number) for number in drain(spool)]
+    spool.close()
+    return pairs
+
+
+@pytest.mark.parametrize("running", [False, True])
+def test_a_copy_repeats_no_id_and_number_but_those_that_wait_in_it(tmp_path, running):
+    spool = fill(opened(tmp_path / "spool"), 2)
+    running or spool.close()
+    copy = shutil.copytree(spool.folder, tmp_path / "copy")
+    before = sent(fill(spool if running else opened(spool.folder), 2))
+    after = sent(fill(opened(copy), 2))
+    assert before[:2] == after[:2] == [(spool.feed, 1), (spool.feed, 2)]
+    assert len({*before, *after}) == 6
+
+
+def test_a_copy_that_is_put_back_over_later_files_keeps_their_ids(tmp_path):
+    fill(opened(folder := tmp_path / "spool"), 1).close()
+    copy = shutil.copytree(folder, tmp_path / "copy", ignore=shutil.ignore_patterns("*2.spool"))
+    (later := fill(opened(folder), 1)).close()
+    shutil.copytree(copy, folder, dirs_exist_ok=True)
+    assert sent(opened(folder)) == [(later.feed, 1), (later.id_of(2), 2)]
+
+
+def test_keys_that_are_newer_than_a_copy_stand_for_nothing(tmp_path):
+    fill(opened(tmp_path / "spool"), 1).close()
+    copy = shutil.copytree(tmp_path / "spool", tmp_path / "copy")
+    with closing(opened(tmp_path / "spool")) as spool:
+        spool.append_batch(batch(2, 1), "k")
+    shutil.copy(spool.folder / keys.INDEX, copy)
+    assert opened(copy).append_batch(batch(2, 1), "k") == (2, 2, False)
+
+
+@pytest.mark.parametrize("harm", ["none", "state files", "first lines"])
+def test_waiting_records_keep_their_ids_beyond_the_remembered_openings(tmp_path, monkeypatch, harm):
+    monkeypatch.setattr(openings, "KEPT", 2)
+    given = []
+    for number in upto(5):
+        with closing(fill(opened(tmp_path), 1)) as spool:
+            given.append((spool.id_of(number), number))
+        opened(tmp_path).close()
+    assert len(dict(given)) == len(read_state(tmp_path).openings) == 5
+    assert all(len(checkpoint.load(path).openings) == 1 for path in segments(tmp_path))
+    for path in {"state files": tmp_path.glob("state.*"), "first lines": segments(tmp_path)}.get(
+        harm, ()
+    ):
+        path.write_bytes(b"?" + path.read_bytes()[1:])
+    assert sent(opened(tmp_path)) == given
+    assert len(fill(opened(tmp_path), 1).state().openings) == 2
+
+
+# --- Idempotency keys ---
+
+
+def test_a_key_spools_a_lost_batch_again_and_refuses_one_that_is_partly_lost(tmp_path):
+    spool = opened(tmp_path)
+    batches = {"damaged": batch(1, 2), "partly": batch(3, 3), "refused": batch(6, 1)}
+    for key, entries in batches.items():
+        spool.sync(spool.append_batch(entries, key).last)
+    [path] = segments(tmp_path)
+    for number in (1, 2, 4):
+        path.write_bytes(path.read_bytes().replace(value(number), value(0)))
+    assert taken(spool) == [3, 5, 6]
+    spool.refuse(6, "{}"), spool.maintain()
+    for repeated in (False, True, True):
+        assert spool.append_batch(batches["damaged"], "damaged") == (7, 8, repeated)
+        assert spool.append_batch(batches["refused"], "refused") == (9, 9, repeated)
+        with pytest.raises(keys.KeyReused, match=r"records 1 \(counted from 0; sequences 4\)"):
+            spool.append_batch(batches["partly"], "partly")
+        if repeated:
+            spool.sync(9), kill(spool)
+            spool = opened(tmp_path)
+
+
+def keyed(spool, count):
+    """Spool and acknowledge so many batches, each with a key."""
+    for _ in range(count):
+        number = spool.last + 1
+        spool.sync(spool.append_batch(batch(number, 1), f"k{number}").last)
+        if number % 50 == 0:
+            drain(spool)
+    return spool
+
+
+@pytest.fixture
+def unsynced_index(monkeypatch):
+    monkeypatch.setattr(keys, "PRAGMAS", (*keys.PRAGMAS, "synchronous = OFF"))
+
+
+@pytest.mark.usefixtures("unsynced_index")
+@pytest.mark.parametrize("small", ["limit", "disk"])
+def test_the_keys_never_fill_a_small_spool(tmp_path, monkeypatch, small):
+    def disk(_):
+        free = writer.LEFT_FREE + 65536 - keys.index_bytes(tmp_path)
+        free -= sum(frames.segment_sizes(tmp_path).values())
+        return SimpleNamespace(f_bavail=free, f_frsize=1, f_blocks=1)
+
+    if small == "disk":
+        monkeypatch.setattr(os, "fstatvfs", disk)
+        monkeypatch.setattr(writer, "SEGMENT_BYTES", 8192)
+    spool = keyed(opened(tmp_path, 2**30 if small == "disk" else 65536), 1500)
+    assert spool.append_batch(batch(1400, 1), "k1400").repeated
+    with pytest.raises(SpoolFull):
+        fill(spool, 300)
+    files = [*segments(tmp_path), tmp_path / keys.INDEX]
+    assert 60_000 < sum(path.stat().st_size for path in files) == spool.state().bytes <= 65536
+
+
+@pytest.mark.usefixtures("unsynced_index")
+@pytest.mark.parametrize("disk_full", [False, True])
+def test_an_index_beyond_its_share_shrinks_to_the_latest_keys(tmp_path, monkeypatch, disk_full):
+    def run(index, *statements, real=keys.Keys._run):
+        if statements[0][0] != keys.LATEST and keys.index_bytes(tmp_path) > 65536:
+            error = sqlite3.OperationalError("database or disk is full")
+            error.sqlite_errorcode = sqlite3.SQLITE_FULL
+            raise error
+        return real(index, *statements)
+
+    keyed(opened(tmp_path, 2**20), 1500).close()
+    assert keys.index_bytes(tmp_path) > 65536
+    if disk_full:
+        monkeypatch.setattr(keys.Keys, "_run", run)
+    opened(tmp_path, 65536).close()
+    assert keys.index_bytes(tmp_path) <= 65536 // keys.SHARE
+    assert opened(tmp_path).append_batch(batch(1400, 1), "k1400").repeated

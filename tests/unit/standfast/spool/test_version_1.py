@@ -82,6 +82,8 @@ def test_its_state_records_key_and_bookmark_are_read(tmp_path):
 
 
 def test_its_index_of_keys_is_read(tmp_path):
+    with closing(Spool(tmp_path, "trades", "feed")) as spool:
+        spool.append_batch(KEYED * 4, None)
     with closing(sqlite3.connect(tmp_path / "keys.sqlite")) as index:
         index.executescript(INDEX)
     with closing(Spool(tmp_path, "trades", "feed")) as spool:

@@ -100,6 +100,24 @@ def stream(kafka, tmp_path, monkeypatch):  # noqa: F811
     return Stream(kafka, tmp_path, monkeypatch)
 
 
+def test_a_number_counts_only_under_the_id_that_this_spool_gave_it(stream):
+    """The opening of 1 to 3 is forgotten. A copy of the spool used 7 and 10 under other ids."""
+    spool = replace(state(topic=stream.topic), openings=((4, "app1-0a.b"), (7, "app1-0a.c")))
+    stream.answer = answer(spools={stream.topic: spool.as_json()})
+    stream.log(1)
+    stream.log(2, feed="app1-0a.a")
+    stream.log(3, feed="app1-0ab")
+    stream.log(4, 5, 6, 7, feed="app1-0a.b")
+    stream.log(8, feed="app1-0a.c")
+    stream.collect()
+    stream.log(9, feed="app1-0a.c")
+    stream.log(10, feed="app1-0a.copy")
+    assert stream.audit() == {
+        "stored": [[1, 2], [4, 6], [8, 8]], "in_log": [[9, 9]],
+        "missing": [[3, 3], [7, 7], [10, 10]],
+    }  # fmt: skip
+
+
 def test_every_number_is_in_one_place(stream, monkeypatch):
     stream.spool(set_aside=[(6, 6)], damaged=[(7, 7)], waiting=[(10, 10)])
     stream.log(1, 2, 3)
