@@ -94,7 +94,7 @@ def record_of(message: Message, topic_id: str = "") -> Record:
         value,
         headers,
         timestamp if kind else None,  # 0: not available
-        _number(known.get(EVENT_TIME_HEADER)),
+        _time(known.get(EVENT_TIME_HEADER)),
         feed,
         sequence,
         content_hash(key, value, headers),
@@ -206,6 +206,12 @@ def readable(value: bytes | None) -> object:
         return value.decode()
     except UnicodeDecodeError:
         return {"base64": base64.b64encode(value).decode()}
+
+
+def _time(value: bytes | None) -> int | None:
+    if value is None or not value.startswith(b"-"):
+        return _number(value)
+    return None if (before_1970 := _number(value[1:])) is None else -before_1970
 
 
 def _number(value: bytes | None) -> int | None:

@@ -49,6 +49,50 @@ consumers/standfast/spool/recovery.py:
       text: checkpoint.write(file.fileno(), unsure, found.synced)
       becomes: pass
 
+consumers/standfast/spool/openings.py:
+  tests: [standfast/spool/test_spool, tasks/audit/test_spools]
+  without:
+    - why: A copy of a spool gives no id and number twice.
+      text: ' if known else spool'
+      becomes: ' if False else spool'
+    - why: A waiting record keeps its id, however often its spool is opened.
+      text: min(len(every) - KEPT, _place(every, oldest_waiting))
+      becomes: len(every) - KEPT
+    - why: A copy's record hides no missing one from an audit.
+      text: numbers & Ranges([(edges[n], edges[n + 1] - 1)])
+      becomes: numbers
+
+consumers/standfast/feed/owner.py:
+  tests: [standfast/feed/test_owner]
+  without:
+    - why: A forked child reports no record as spooled or sent.
+      text: os.getpid() != self.pid
+      becomes: 'False'
+    - why: A forked child finalizes nothing of its parent's feed.
+      text: ctypes.pythonapi.Py_IncRef(ctypes.py_object(thing))
+      becomes: pass
+
+consumers/standfast/feed/arguments.py:
+  tests: [standfast/feed/test_arguments]
+  without:
+    - why: An event time in seconds is not stored as January 1970.
+      text: not isinstance(number, KnownMs)
+      becomes: 'False'
+
+consumers/standfast/feed/feed.py:
+  tests: [standfast/feed/test_owner]
+  without:
+    - why: A record that a closing feed has not counted gets no number.
+      text: 'if self._closed:  # meanwhile'
+      becomes: 'if False:  # meanwhile'
+
+consumers/standfast/feed/stale_leaders.py:
+  tests: [standfast/feed/test_stale_leaders]
+  without:
+    - why: Records reach a topic that was recreated or restored.
+      text: count >= LOOKS
+      becomes: 'False'
+
 consumers/standfast/spool/reader.py:
   tests: [standfast/spool/test_spool]
   without:
@@ -70,8 +114,17 @@ consumers/standfast/spool/spool.py:
       text: ' and not Ranges([span]) & waiting'
       becomes: ''
     - why: A spool's idempotency keys outlive their segment.
-      text: self._keys.index(durable.last)
+      text: self._keys.index(durable.last, self._usable())
       becomes: None
+    - why: A batch that a spool has lost is not answered as a repeat.
+      text: numbers & self.lost
+      becomes: Ranges()
+    - why: An idempotency key never stands for records that a copied spool lacks.
+      text: self._keys.forget_from(saved.next)
+      becomes: pass
+    - why: Idempotency keys never fill a spool's disk.
+      text: min(self.max_bytes, used + disk_free(self._handle))
+      becomes: self.max_bytes
     - why: A refused record is on disk before the spool lets go of it.
       text: aside.keep(self.folder, number, described)
       becomes: pass

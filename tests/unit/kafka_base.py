@@ -121,6 +121,12 @@ class Kafka:
         """Take a partition's leader away."""
         _library.rd_kafka_mock_partition_set_leader(self._cluster, topic.encode(), partition, -1)
 
+    def once_led(self, topic: str, leader: int, epoch: int) -> None:
+        """Name this leader and leader epoch for the first partition, in the next answer alone."""
+        _library.rd_kafka_mock_partition_push_leader_response(
+            self._cluster, topic.encode(), 0, leader, epoch
+        )
+
     def up(self, running: bool) -> None:
         """Start the broker, or stop it: it then refuses connections."""
         name = "rd_kafka_mock_broker_set_up" if running else "rd_kafka_mock_broker_set_down"

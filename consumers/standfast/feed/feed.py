@@ -15,40 +15,54 @@ Over 300 lines: this is the public class, and each method serves a feed with and
 from __future__ import annotations
 
 import secrets
-import struct
+import sys
 import threading
 import time
+from contextlib import suppress
+from numbers import Integral
+from os import getpid
 from pathlib import Path
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Literal
 
 from standfast import clients
 from standfast.errors import Failure, UserError
+from standfast.feed.arguments import SECONDS_UNTIL, YEAR_10000, content, event_ms, header_pairs
 from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, lines_of
 from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
+from standfast.feed.owner import Owner, close_aside, inside_call, keep_in_children
 from standfast.feed.pauses import Pauses
 from standfast.feed.pump import Callbacks, Pump
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
-from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER, check_feed_name
+from standfast.records import (
+    EVENT_TIME_HEADER,
+    FEED_HEADER,
+    LARGEST,
+    SEQUENCE_HEADER,
+    check_feed_name,
+)
 from standfast.spool import aside, openings
 from standfast.spool.frames import pack_headers
 from standfast.spool.spool import Receipt, Spool, TooLarge
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
+    from datetime import datetime
 
     from standfast.feed.ledger import Ledger
     from standfast.feed.pump import Callback
     from standfast.spool.state import SpoolState
 
     Headers = Sequence[tuple[str, bytes | None]]
+    EventTime = float | datetime | str | None
 
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
 SYNC_RECORDS = 5_000  # … or of so many
 PLAIN_BYTES = 900_000  # a smaller record with only the feed's headers needs no check
+CLOSED = "is closed: make a new Feed"
 
 
 class RecordRefused(Failure):
@@ -62,7 +76,10 @@ class Refusals(int):
 
 
 class Feed:
-    """One feed to one topic. Any thread may send; acknowledgements are taken by the feed's own."""
+    """One feed to one topic. Any thread may send; acknowledgements are taken by the feed's own.
+
+    In a forked child its calls raise Failure.
+    """
 
     def __init__(
         self,
@@ -87,15 +104,17 @@ class Feed:
         seconds that close() waits for what is not acknowledged yet. send() calls `stop` while it
         waits for room, and gives up if that returns true.
 
-        `spool`: the folder in which records wait; it keeps the feed's id and numbers, and what
-        waits there is sent first. `spool_bytes`: its limit, at first 1 GiB. `when_full`: whether
-        send() then waits for room or raises SpoolFull.
+        `spool`: the folder in which records wait; it gives the numbers, and what waits there is
+        sent first, under the id that it had. `spool_bytes`: its limit, at first 1 GiB. `when_full`:
+        whether send() then waits for room or raises SpoolFull.
 
         Raises UserError for settings, a ledger or a spool that would not do.
         """
         check_feed_name(name)
         self.settings = dict(settings or clients.default_settings("producer"))
         clients.refuse_risky(self.settings, accept_risk)
+        self._owner = Owner()
+        bootstrap = bootstrap.split(",") if isinstance(bootstrap, str) else bootstrap
         self.topic, self.drain, self._stop = topic, drain, stop
         self.id = f"{name}-{secrets.token_hex(openings.ID_BYTES)}"
         if when_full not in ("block", "raise"):
@@ -104,9 +123,11 @@ class Feed:
             raise UserError("spool", "is its own ledger: leave out the ledger and resume")
         self._when_full = when_full
         self._writer: LedgerWriter | None = None
+        self._spool: Spool | None = None
+        keep_in_children(self, Feed._abandon)
         self.ledger: Ledger | None = None  # as an earlier run left it
         if ledger is not None:
-            self._writer = LedgerWriter(ledger, self.id, topic, source, resume)
+            self._writer = LedgerWriter(Path(ledger), self.id, topic, source, resume)
             self.ledger = self._writer.ledger
             self.id = self.ledger.feed
         self._checksums = not (self.ledger and self.ledger.counts_rows)
@@ -128,15 +149,19 @@ class Feed:
         self._numbers: list[int] = []
         self._noted = False  # whether the ledger has its "# again" line
         self._closing = threading.Event()
+        self._closed = False  # as `_closing`, and quicker to read
+        self._closer = threading.Lock()
+        self._turns = self._turns_drained = 0  # of the feed's thread; as `close` saw them last
         self._bootstrap = list(bootstrap)
         self._expiry = Expiry(bootstrap)
-        self._sender = Sender(self.settings, bootstrap, topic, None, self._refuse)
+        self._sender = Sender(
+            self.settings, bootstrap, topic, None, self._refuse, always_served=True
+        )
         self._sending = threading.Lock()
         self._own_thread: int | None = None  # the id of the thread that calls back, while it runs
         self._answers = threading.Condition()
         self._ended = False  # the feed's thread
         self._callbacks = Callbacks()
-        self._spool: Spool | None = None
         if spool is not None:
             self._open_spool(Spool(Path(spool), topic, self.id, spool_bytes, self._gives_up))
         work = self._pump if self._spool else self._take
@@ -151,6 +176,12 @@ class Feed:
         if self.sent:
             self.pauses.sent()
 
+    def _abandon(self) -> None:
+        """In a forked child: hold no lock, or no feed could follow the parent while it lives."""
+        for files in (self._writer, self._spool):
+            if files is not None:
+                files.abandon()
+
     def _gives_up(self) -> bool:
         """Whether a send to a full spool raises. A callback's must: its thread frees the room."""
         own = threading.current_thread() is self._thread
@@ -158,6 +189,7 @@ class Feed:
 
     def check(self, seconds: float = 30.0) -> None:
         """Raise Failure where no broker answers in time, UserError where the topic is unknown."""
+        self._owner.check()
         clients.find_topic(self._bootstrap, self.topic, self._stop, seconds)
 
     def send(
@@ -165,7 +197,7 @@ class Feed:
         key: bytes | None,
         value: bytes | None,
         *,
-        event_time: int | None = None,
+        event_time: EventTime = None,
         sequence: int | None = None,
         headers: Headers = (),
         on_spooled: Callback | None = None,
@@ -174,64 +206,87 @@ class Feed:
     ) -> int:
         """Hand over one record, and return its sequence number. Waits where the queue is full.
 
-        `event_time` is in Unix milliseconds, now where it is None. `sequence` defaults to the next
-        number; a caller that passes it must keep it unique. Raises RecordRefused for a record of
-        over 1,000,000 bytes that the topic is not known to take (or over the settings'
-        message.max.bytes), and Failure where the feed can send no more. What else the topic refuses
-        is in `refused` later.
+        `event_time` is in Unix milliseconds, or as `arguments.event_ms` takes it; now where it is
+        None. `sequence` defaults to the next number; a caller that passes it must keep it unique.
+        Raises RecordRefused for an argument without a clear reading, and for a record of over
+        1,000,000 bytes that the topic is not known to take (or over the settings'
+        message.max.bytes). Raises Failure where the feed can send no more. What else the topic
+        refuses is in `refused` later.
 
         The callbacks get the number, in the feed's thread. With a spool the record is safe only
         once it is spooled; RecordRefused is for one that can never fit the spool, and SpoolFull for
         one that does not fit now. `bookmark` is a source's name and the record's place in it: see
         `bookmarks`.
         """
-        # Both paths are inline: each further call would cost a few percent of the feed's rate.
-        if (spool := self._spool) is not None:
-            if sequence is not None:
-                raise UserError("sequence", "a spool gives the numbers: put your own in a header")
-            if type(value) is not bytes or type(key) is not bytes:
-                key, value = _bytes(key), _bytes(value)
-            try:
+        # All is inline, `Owner.write` too: each call would cost a few percent of the feed's rate.
+        me, writing = get_ident(), self._owner.writing
+        if me in writing or getpid() != self._owner.pid:
+            self._owner.check(waits=True)
+        plain = event_time is None or (
+            type(event_time) is int and SECONDS_UNTIL <= event_time < YEAR_10000
+        )
+        if not plain or headers or type(value) is not bytes or type(key) is not bytes:
+            key, value, when, headers = _checked("the record", key, value, event_time, headers)
+        else:
+            when = event_time  # type: ignore[assignment]
+        try:
+            writing.add(me)
+            if (spool := self._spool) is not None:
+                if sequence is not None:
+                    what = "a spool gives the numbers: put your own in a header"
+                    raise UserError("sequence", what)
                 packed = pack_headers(headers) if headers else b""
-                number = spool.append(key, value, event_time, packed, bookmark)
-            except (TooLarge, struct.error) as why:
-                raise _unfit("the record", why) from why
-            if on_spooled or on_acknowledged:
-                self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
-            self.next_sequence = number + 1
-            self.sent += 1
-            if not number & 63:
-                self._sender.give_way()
-            return number
-        if on_spooled or bookmark:
-            self._needs_spool("on_spooled" if on_spooled else "bookmark")
-        if get_ident() == self._own_thread:  # it would wait for room that only it can free
-            raise UserError("send", "a callback may send only through a spool: use another thread")
-        with self._sending:
-            number = self.next_sequence if sequence is None else sequence
-            when = time.time_ns() // 1_000_000 if event_time is None else event_time
-            if when != self._when:
-                self._when, self._stamp = when, b"%d" % when
-            own = {
-                FEED_HEADER: self._id,
-                SEQUENCE_HEADER: b"%d" % number,
-                EVENT_TIME_HEADER: self._stamp,
-            }
-            record = Outgoing(number, key, value, [*headers, *own.items()] if headers else own)
-            check = bool(headers) or record.size > PLAIN_BYTES
-            try:
-                if check or on_acknowledged or self.error or not self._sender.send(record):
-                    self._produce(record, check, on_acknowledged)
-            except Unsendable as why:
-                raise RecordRefused(f"record {number}", str(why)) from why
-            run = self._run
-            if number != run[1] or not self.sent:
-                self.pauses.sent()
-                self._sent.add_range(run[0], run[1] - 1)
-                run = self._run = [number, number]
-            self.next_sequence = run[1] = number + 1
-            self.sent += 1
-            return number
+                number = spool.append(key, value, when, packed, bookmark)
+                if on_spooled or on_acknowledged:
+                    self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
+                self.next_sequence = number + 1
+                self.sent += 1
+                if not number & 63:
+                    self._sender.give_way()
+                return number
+            if on_spooled or bookmark:
+                self._needs_spool("on_spooled" if on_spooled else "bookmark")
+            if me == self._own_thread:  # it would wait for room that only it can free
+                what = "a callback may send only through a spool: use another thread"
+                raise UserError("send", what)
+            with self._sending:
+                number = self.next_sequence if sequence is None else sequence
+                if type(number) is not int or not 0 <= number <= LARGEST:
+                    number = _sequence(number)
+                if self._closed:
+                    raise Failure("feed", CLOSED)
+                when = time.time_ns() // 1_000_000 if when is None else when
+                if when != self._when:
+                    self._when, self._stamp = when, b"%d" % when
+                own = {
+                    FEED_HEADER: self._id,
+                    SEQUENCE_HEADER: b"%d" % number,
+                    EVENT_TIME_HEADER: self._stamp,
+                }
+                record = Outgoing(number, key, value, [*headers, *own.items()] if headers else own)
+                check = bool(headers) or record.size > PLAIN_BYTES
+                # First: a signal handler may raise when the record is on its way already.
+                before, self.next_sequence = self.next_sequence, number + 1
+                try:
+                    if check or on_acknowledged or self.error or not self._sender.send(record):
+                        self._produce(record, check, on_acknowledged)
+                except Unsendable as why:
+                    self.next_sequence = before
+                    raise RecordRefused(f"record {number}", str(why)) from why
+                run = self._run
+                if number != run[1] or not self.sent:
+                    self.pauses.sent()
+                    self._sent.add_range(run[0], run[1] - 1)
+                    run = self._run = [number, number]
+                run[1] = number + 1
+                self.sent += 1
+                if self._closed:  # meanwhile, so `close` may not have counted this record
+                    raise Failure("feed", f"was closed while record {number} was being sent")
+                return number
+        except TooLarge as why:
+            raise _unfit("the record", why) from why
+        finally:
+            writing.discard(me)
 
     def _handed_over(self) -> Ranges:
         first, end = self._run  # before `_sent`, to which another thread may move it
@@ -239,25 +294,29 @@ class Feed:
 
     def send_batch(
         self,
-        records: Iterable[tuple[bytes | None, bytes | None, int | None, Headers]],
+        records: Iterable[tuple[bytes | None, bytes | None, EventTime, Headers]],
         idempotency_key: str | None = None,
     ) -> Receipt:
         """Spool all of these (key, value, event time, headers) or none, and wait for the sync.
 
         A repeated `idempotency_key` spools nothing and returns the first call's numbers; with other
-        records it raises KeyReused. Otherwise raises as `send` does.
+        records it raises KeyReused. If all of the first call's records are damaged or set aside,
+        they are spooled again; if only some are, it raises KeyReused. Else raises as `send` does.
         """
         spool = self._needs_spool("send_batch")
-        entries = [
-            (_bytes(key), _bytes(value), when, pack_headers(headers) if headers else b"")
-            for key, value, when, headers in records
-        ]
+        checked = (_checked(f"record {n} of the batch", *one) for n, one in enumerate(records))
+        entries = [(k, v, when, pack_headers(h) if h else b"") for k, v, when, h in checked]
         if not entries:
             raise UserError("send_batch", "needs at least one record")
+        if idempotency_key is not None and not (
+            isinstance(idempotency_key, str) and idempotency_key
+        ):
+            what = f"must be text that is not empty, or None; is {idempotency_key!r:.60}"
+            raise UserError("idempotency_key", what)
         self._sender.give_way()
         try:
-            receipt = spool.append_batch(entries, idempotency_key)
-        except (TooLarge, struct.error) as why:
+            receipt = self._owner.write(lambda: spool.append_batch(entries, idempotency_key))
+        except TooLarge as why:
             raise _unfit("the batch", why) from why
         if not receipt.repeated:
             self.next_sequence = receipt.last + 1
@@ -272,7 +331,7 @@ class Feed:
         """
         spool = self._needs_spool("wait_spooled")
         try:
-            return spool.sync(self._given(n), timeout)
+            return self._owner.write(lambda: spool.sync(self._given(n), timeout))
         except Failure:
             self.error = self.error or spool.error
             raise
@@ -284,7 +343,7 @@ class Feed:
         refused or damaged. Raises Failure if the feed has stopped.
         """
         spool = self._spool
-        last = self._given(n)
+        last = self._owner.write(lambda: self._given(n))
         upto = Ranges([(min(0, last), last)])
 
         def answered() -> bool:
@@ -309,6 +368,7 @@ class Feed:
         return last if n is None else n
 
     def _needs_spool(self, what: str) -> Spool:
+        self._owner.check()
         if self._spool is None:
             raise UserError(what, "needs a spool: make the Feed with spool=DIR")
         return self._spool
@@ -319,6 +379,7 @@ class Feed:
 
     def spool_state(self) -> SpoolState | None:
         """What the spool holds, or None without one."""
+        self._owner.check()
         return self._spool.state() if self._spool else None
 
     def bookmarks(self) -> dict[str, str]:
@@ -327,6 +388,7 @@ class Feed:
 
     def lost(self) -> Ranges:
         """The numbers that this run found it can never send: refused, or damaged in the spool."""
+        self._owner.check()
         return self._spool.lost - self._lost_before if self._spool else self._refused.ranges()
 
     def _produce(self, record: Outgoing, check: bool, on_acknowledged: Callback | None) -> None:
@@ -349,12 +411,14 @@ class Feed:
 
     def outstanding(self) -> int:
         """How many records were handed over and have no answer yet."""
+        self._owner.check()
         if self._spool:
             return max(0, self.sent - self.acknowledged - len(self.lost()))
-        return self.sent - self._answered
+        return max(0, self.sent - self._answered)
 
     def missing(self) -> Ranges:
         """The sequence numbers handed over and not acknowledged; final after close."""
+        self._owner.check()
         if self._spool:
             return self._spool.state().waiting | self.lost()
         return self._handed_over() - self._confirmed.ranges()
@@ -363,19 +427,38 @@ class Feed:
         """Wait at most `drain` seconds; return what is not acknowledged, or not in the ledger.
 
         A spool keeps what is not acknowledged for the next feed, or for `standfast spool --drain`.
+        In a signal handler or a callback it raises Failure if the interrupted call is in its way;
+        the feed then closes as soon as that call has ended.
         """
+        self._owner.check()
         deadline = time.monotonic() + (self.drain if drain is None else drain)
-        while self.outstanding() and self._thread.is_alive() and time.monotonic() < deadline:
+        if inside_call(self, sys._getframe()):
+            return close_aside(lambda: self._close(deadline), lambda: self._turns_drained)
+        return self._close(deadline)
+
+    def _close(self, deadline: float) -> Ranges:
+        if spool := self._spool:
+            with suppress(Failure):  # it has stopped or is closed: `error` tells
+                self.wait_spooled()
+        while self._thread.is_alive() and time.monotonic() < deadline:
+            # A `send` that a signal handler interrupted is not counted as outstanding.
+            uncounted = spool.busy if spool else self._sender.flying and not self._owner.writing
+            if not self.outstanding() and not uncounted:
+                break
+            self._turns_drained = self._turns
             time.sleep(0.01)
+        self._closed = True
         self._closing.set()
         self._thread.join()
-        if self._writer is not None:
-            self._writer.close()
-        if self._spool:
-            error = self._spool.close()
-            self.error = self.error or error
-            self._callbacks.spooled(self._spool)
-        self.pauses.end(self.outstanding())
+        with self._closer:
+            self._sender.close()
+            if self._writer is not None:
+                self._writer.close()
+            if spool:
+                error = spool.close()
+                self.error = self.error or error
+                self._callbacks.spooled(spool)
+            self.pauses.end(self.outstanding())
         return self.missing()
 
     def _delivered(self, batch: Acknowledged) -> None:
@@ -427,7 +510,7 @@ class Feed:
 
     def _notify(self, ended: bool = False) -> None:
         with self._answers:
-            self._ended = ended
+            self._ended, self._turns = ended, self._turns + 1
             self._answers.notify_all()
 
     def _take(self) -> None:
@@ -481,6 +564,8 @@ class Feed:
         return self
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
+        if error is not None and getpid() != self._owner.pid:  # a child exits through the block
+            return
         missing = self.close()
         if self._spool and not self.error:  # what waits there is safe, and must not be sent anew
             if waiting := missing - self.lost():
@@ -494,14 +579,23 @@ class Feed:
             raise Failure("feed", f"{self.error}; {what}" if self.error else what)
 
 
-def _bytes(given: Any) -> bytes | None:
-    """A key or value in any form that librdkafka's binding takes."""
-    if given is None or type(given) is bytes:
-        return given
-    return given.encode() if isinstance(given, str) else bytes(memoryview(given))
+def _checked(
+    place: str, key: object, value: object, event_time: object, headers: object
+) -> tuple[bytes | None, bytes | None, int | None, Headers]:
+    """Return a record's parts as they are sent. Raises RecordRefused."""
+    try:
+        when = None if event_time is None else event_ms(event_time)
+        pairs = header_pairs(headers) if headers else ()
+        return content(key, "key"), content(value, "value"), when, pairs
+    except ValueError as why:
+        raise RecordRefused(place, str(why)) from None
 
 
-def _unfit(what: str, why: Exception) -> RecordRefused:
-    if isinstance(why, TooLarge):
-        return RecordRefused(what, f"{why}: send less, or give the spool more bytes")
-    return RecordRefused(what, "an event time must be a whole number of milliseconds, in 64 bits")
+def _sequence(given: object) -> int:
+    if isinstance(given, Integral) and 0 <= int(given) <= LARGEST:
+        return int(given)
+    raise UserError("sequence", f"must be a whole number from 0 to 2**63 - 1, is {given!r:.60}")
+
+
+def _unfit(what: str, why: TooLarge) -> RecordRefused:
+    return RecordRefused(what, f"{why}: send less, or give the spool more bytes")

@@ -270,9 +270,15 @@ class LedgerWriter:
     def close(self) -> None:
         """Close the file, ignoring errors. Lines that no `sync` flushed do not count."""
         if self._file is not None:
-            with contextlib.suppress(OSError):
-                self._file.close()
+            with contextlib.suppress(OSError), self._file as file:
+                file.flush()
+                fcntl.flock(file, fcntl.LOCK_UN)  # a forked child may still have the descriptor
             self._file = None
+
+    def abandon(self) -> None:
+        """In a forked child: close its descriptor, and leave the file and the lock as they are."""
+        if self._file is not None and not self._file.closed:
+            os.close(self._file.fileno())
 
 
 def _torn_header(path: Path) -> bool:

@@ -14,14 +14,18 @@ import itertools
 import sys
 import threading
 import time
+from collections import deque
 from types import MethodType
 from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import UserError
+from standfast.feed import stale_leaders
 from standfast.feed.cut_off import CutOff
 from standfast.feed.holdback import ANY, Holdback
 from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
+from standfast.feed.owner import keep_in_children
+from standfast.feed.stale_leaders import StaleLeaders
 from standfast.records import LARGEST_RECORD
 
 if TYPE_CHECKING:
@@ -51,6 +55,7 @@ def topic_limit(bootstrap: Sequence[str], topic: str) -> int | None:
     from confluent_kafka.admin import ConfigResource
 
     admin = clients.admin(bootstrap)  # must stay alive until its answer has come
+    keep_in_children(admin)
     asked = ConfigResource(ConfigResource.Type.TOPIC, topic)
     try:
         answer = admin.describe_configs([asked], request_timeout=ASK_SECONDS)[asked]
@@ -71,9 +76,12 @@ class Sender:
         topic: str,
         acknowledged: Callable[[Outgoing, Message], None] | None,
         refused: Callable[[Outgoing, Unsendable], None],
+        always_served: bool = False,
     ) -> None:
         """Each record ends in one call of `acknowledged` or `refused`, from `serve` or `resend`.
         `acknowledged` is None for a caller that takes the batches that `serve` returns.
+        `always_served`: `serve` is called until `close`, also while nothing is sent. Only then are
+        stale leaders noticed: that needs librdkafka's statistics, which would pile up otherwise.
         Does not wait for the brokers. Raises UserError for wrong settings.
         """
         self.topic, self._bootstrap = topic, bootstrap
@@ -87,6 +95,9 @@ class Sender:
         if settings.get("enable.idempotence") == "true":
             self._settings["enable.gapless.guarantee"] = "true"
             clients.log("kafka").addFilter(_no_notice)
+        if always_served:
+            self._settings["statistics.interval.ms"] = str(stale_leaders.LOOK_MS)
+        self._statistics: deque[str] = deque(maxlen=1)  # the latest, until `serve` takes it
         codecs = {settings.get(f"compression.{name}", "none") for name in ("type", "codec")}
         self._compressed = codecs != {"none"}
         self._batch_bytes = _number(settings, "batch.size", BATCH_BYTES)
@@ -107,6 +118,7 @@ class Sender:
         self._lock = threading.Lock()  # held while a record is handed to the producer
         self._held = Holdback(settings.get("partitioner", "consistent_random"))
         self._cut_off = CutOff(bootstrap)
+        self._leaders = StaleLeaders(topic)
         self._producer = self._new_producer()
         self._partitions = 0  # as `_survey` found it
         # Not before the first record: asking for a topic may create it.
@@ -212,6 +224,12 @@ class Sender:
             self._served.notify_all()
         batch = Acknowledged(reports) if reports else None
         self._cut_off.look(bool(self._flying) and not reports)
+        if self._statistics:
+            oldest = min(self._flying.copy(), default=None)
+            self._leaders.look(self._producer, self._statistics.pop(), oldest)
+        if self._leaders.found and not self._broken:
+            clients.log("feed").warning("a new producer is made: %s", self._leaders.found)
+            self._stopped(0.0)
         if self._held.due and not self._again and not self._broken:
             with self._lock:
                 self._release()
@@ -234,10 +252,20 @@ class Sender:
                 self._fit()
                 self._producer = self._new_producer()
                 self._held.forget()
+                if self._leaders.found:  # a new topic may have other partitions and another limit
+                    self._partitions = self._held.partitions = 0
+                self._leaders = StaleLeaders(self.topic)
                 self._broken = False
             self._held.put_back(self._again)
             self._again = {}
             self._release()
+
+    def close(self) -> None:
+        """Take no more records, and end the producer. `serve` and `resend` must have ended."""
+        self._stopped(0.0)
+        if self._lock.acquire(blocking=False):  # else a `send` is still using it
+            vars(self).pop("_producer", None)
+            self._lock.release()
 
     def _full(self) -> bool:
         """Whether the held records take the room of the library's queue."""
@@ -267,15 +295,17 @@ class Sender:
 
     def _start_survey(self) -> None:
         if not self._partitions and not self._surveying.is_alive():
-            self._surveying = threading.Thread(target=self._survey, name="survey", daemon=True)
+            self._surveying = threading.Thread(
+                target=self._survey, args=(self._producer,), name="survey", daemon=True
+            )
             self._surveying.start()
 
-    def _survey(self) -> None:
+    def _survey(self, producer: Producer) -> None:
         """Ask once for the topic's partitions and its limit."""
         from confluent_kafka import KafkaException
 
         try:
-            found = self._producer.list_topics(self.topic, ASK_SECONDS).topics[self.topic]
+            found = producer.list_topics(self.topic, ASK_SECONDS).topics[self.topic]
             if found.error:
                 raise KafkaException(found.error)
         except KafkaException as error:
@@ -289,7 +319,8 @@ class Sender:
 
     def _new_producer(self) -> Producer:
         size = min(self._batch_bytes, self._narrowed or self._batch_bytes)
-        return clients.producer(self._settings, self._bootstrap, batch_size=size)
+        told = self._statistics.append
+        return clients.producer(self._settings, self._bootstrap, batch_size=size, stats_cb=told)
 
     def _ask(self) -> None:
         self._limit = topic_limit(self._bootstrap, self.topic) or self._limit
@@ -330,7 +361,7 @@ class Sender:
             else:  # by position: the library looks up each keyword that it knows, by a new string
                 produce(self.topic, record.value, record.key, ANY, report, None, 0, record.headers)  # type: ignore[arg-type]
         except BaseException as error:  # noqa: BLE001 _not_taken raises what it does not know
-            del self._flying[ticket]
+            self._flying.pop(ticket, None)  # after a signal handler's exception it may be answered
             self._not_taken(error)
             return False
         return True

@@ -13,14 +13,13 @@ from collections.abc import Iterator
 from typing import NoReturn
 
 from standfast.errors import UserError
-from standfast.feed.sources.times import strict_ms
+from standfast.feed.arguments import event_ms
 
 MAX_RECORDS = 10_000
 MAX_HEADERS = 100
 # With Kafka's framing and the feed's headers, this stays under the 1,000,000 bytes that a feed
 # takes without asking a broker.
 MAX_RECORD_BYTES = 998_000
-YEAR_10000 = 253_402_300_800_000  # Unix ms
 # By field: the part of the record that it gives, and whether in base64.
 FIELDS = {
     "key": ("key", False),
@@ -60,12 +59,9 @@ def records(body: bytes) -> list[Record]:
 
 def _event_time(given: bytes, prefix: str) -> int:
     try:
-        when = strict_ms(given[:80].decode(errors="replace"))
-        if not 0 <= when < YEAR_10000:
-            raise ValueError("is not in the years 1970 to 9999: send Unix milliseconds")
-    except (ValueError, OverflowError) as error:
+        return event_ms(given[:80].decode(errors="replace"))
+    except ValueError as error:
         raise UserError(f"{prefix}event_time", str(error)) from None
-    return when
 
 
 def _no_constant(name: str) -> NoReturn:

@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 from decimal import Decimal
 
 from standfast.errors import UserError
+from standfast.feed.arguments import DAY, YEAR_1, YEAR_10000, KnownMs, event_ms
 
-DAY = 86_400_000
 # Of each format that counts: the milliseconds of one unit, and the Unix ms of its zero.
 UNITS = {
     "s": (Decimal(1000), 0),
@@ -22,7 +22,6 @@ UNITS = {
 }
 NAMES = ", ".join([*UNITS, "iso"])
 EARLIEST, LATEST = -25_202 * DAY, 47_482 * DAY  # the years 1901 to 2099
-YEAR_1, YEAR_10000 = -719_162 * DAY, 2_932_897 * DAY
 RECENT = 10**12  # September 2001: since then each unit has had its own number of digits
 NUMBER = re.compile(r"[-+]?\d{1,30}([.,]\d{1,30})?")
 COMPACT = {8: "%Y%m%d", 12: "%Y%m%d%H%M", 14: "%Y%m%d%H%M%S"}
@@ -77,25 +76,12 @@ def unix_ms(value: object, form: str | None = None) -> int:
         what = _remedy(text) if form is None else f"does not fit --time-format {form!r}"
         raise ValueError(f"event time {text[:60]!r} {what}") from None
     if EARLIEST <= found < LATEST and abs(found) >= DAY:
-        return found
+        return event_ms(KnownMs(found))
     if form in ("ms", "iso") and YEAR_1 <= found < YEAR_10000:
-        return found
+        return event_ms(KnownMs(found))
     what = "is implausible: 1970-01-01, before 1901 or after 2099"
     remedy = "check --time-format" if form else "if it is right, add --time-format iso"
     raise ValueError(f"event time {text!r} {what}; {remedy}")
-
-
-def strict_ms(text: str) -> int:
-    """Read a program's time: Unix milliseconds or ISO 8601, and no guess. Raises ValueError."""
-    try:
-        number = int(text)
-    except ValueError:
-        with suppress(ValueError):
-            return _ms(datetime.fromisoformat(text))
-        raise ValueError(f"event time {text!r} is neither milliseconds nor ISO 8601") from None
-    if 10**8 <= number < 10**11:
-        raise ValueError(f"event time {number} looks like seconds: milliseconds are wanted")
-    return number
 
 
 def _ms(when: datetime) -> int:

@@ -203,8 +203,9 @@ def test_without_a_spool_no_send_waits_for_room_that_cannot_come(broker, down):
         plain.send(None, b"v", on_acknowledged=send)
     assert seen
     full = feed(down, None, settings=SETTINGS | {"queue.buffering.max.messages": "1"})
-    full.send(None, b"v"), full.close(0)
-    with pytest.raises(Failure, match="stopped before record 2"):
+    full.send(None, b"v")
+    threading.Timer(0.05, full.close, [0]).start()
+    with pytest.raises(Failure, match=r"stopped before record 2|is closed"):
         full.send(None, b"v")
 
 
