@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 from standfast import textfile
 from standfast.ensemble import ensemble
 from standfast.errors import UserError
+from standfast.gate.older import is_local
 from standfast.guardian.decide import BELIEF, dead, decide
 from standfast.guardian.log import Log
 from standfast.metrics.text import publish, sample
@@ -82,6 +83,9 @@ def _connect(config: Config, place: str) -> Quorum:
     metadata, voters = of_both(named, f"{place}: zookeeper or controllers")
     if (me := config.broker_id) not in config.brokers:
         raise UserError(f"{place}: brokers", f"lacks this host's broker, {me}")
+    if not is_local(config.brokers[me]):
+        # It would judge the original's replicas by the clone's disk.
+        raise UserError(f"{place}: brokers", f"{config.brokers[me]} is not this machine's address")
     home, min_isr = config.journal.parent, config.min_insync_replicas
     local = Local(me, config.brokers[me], config.data, home, min_isr, config.flush)
     return connect(metadata, voters, local)

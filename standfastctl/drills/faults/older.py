@@ -17,7 +17,7 @@ from standfastctl.drills.faults.machines import back
 from standfastctl.drills.ground import Entry, Ground
 from standfastctl.drills.outside import outside
 from standfastctl.drills.plan import Planned
-from standfastctl.drills.wait import LONG, Overdue, now, wait_until
+from standfastctl.drills.wait import LONG, NotYet, Overdue, now, wait_until
 from standfastctl.lab import snapshots
 
 HEAD_START = 45.0  # seconds at most for which those that boot first are alone
@@ -63,9 +63,15 @@ def comes_back(it: Ground, planned: Planned) -> None:
     back(it, list(it.cluster.hosts), f"after: {planned.kind}", switched_on=True)
     if not age.folders:
         it.running()
-        done = fab(it.cluster.path, "refill", "--yes")
-        if done.code and not but_for_letters(done):
-            raise OSError(f"the refill failed: {done.text[-1000:]}")
+        wait_until(partial(_refilled, it), LONG, "a refill", every=2)
+
+
+def _refilled(it: Ground) -> bool:
+    """It fails while a group's coordinator moves back to its preferred broker."""
+    done = fab(it.cluster.path, "refill", "--yes")
+    if done.code and not but_for_letters(done):
+        raise NotYet(done.text[-1000:])
+    return True
 
 
 def revert(it: Ground, names: Sequence[str], age: Age, first: bool, entry: Entry) -> None:
