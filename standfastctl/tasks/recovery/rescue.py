@@ -244,8 +244,10 @@ def _lead(cluster: Cluster, one: Stranded, plan: Election) -> None:
         connect.run(cluster, plan.host, tool(elect), TOOL)
 
     def there() -> str:
-        leader = _partitions(cluster).states[f"{one.topic}-{one.number}"].leader
-        return "" if leader == number else f"its leader is {leader}"
+        state = _partitions(cluster).states[f"{one.topic}-{one.number}"]
+        # While others were awaited, Kafka may have passed this one on to its preferred replica.
+        passed_on = state.leader >= 0 and number in state.isr and len(state.isr) > 1
+        return "" if state.leader == number or passed_on else f"its leader is {state.leader}"
 
     ensemble.until(there, STARTS if plan.held else LEADS, f"{plan.host} to lead {one.name}")
 
