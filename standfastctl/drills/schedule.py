@@ -23,6 +23,7 @@ OFTEN = {
     "power cut on all with one replica emptied": 20,
     "power cut on all with one host staying dead": 20,
 }
+ON_TOP = 200  # faults for each one of a kind without a share
 Batch = tuple[Planned, ...]
 
 
@@ -33,10 +34,11 @@ def schedule(seed: int, names: Names, faults: int = 200, only: Sequence[str] = (
     The same seed gives the same plan. `only`: of these kinds alone (ValueError for unknown ones).
     """
     dice = random.Random(seed)
-    decks = {kind: _deck(dice, kind, names) for kind in KINDS if places(kind, names)}
+    kinds = [kind for kind in KINDS if places(kind, names) and (KINDS[kind].share or kind in only)]
+    decks = {kind: _deck(dice, kind, names) for kind in kinds}
     if unknown := set(only) - set(decks):
         raise ValueError(f"no such kind of fault: {', '.join(sorted(unknown))}")
-    shares = {kind: KINDS[kind].share for kind in decks if not only or kind in only}
+    shares = {kind: KINDS[kind].share or 1 for kind in decks if not only or kind in only}
     wanted = _shares(dice, shares, faults, names.voter)
     heavy: list[Batch] = []
     light: list[Planned] = []
@@ -48,6 +50,10 @@ def schedule(seed: int, names: Names, faults: int = 200, only: Sequence[str] = (
             heavy.append((planned,))
     batches = heavy + _together(light)
     dice.shuffle(batches)
+    # Drawn last, so that a seed still gives the other faults of its earlier reports.
+    extra = [kind for kind in KINDS if not KINDS[kind].share]
+    for kind in dice.choices(extra, k=0 if only else ceil(faults / ON_TOP)):
+        batches.insert(dice.randrange(len(batches) + 1), (next(_deck(dice, kind, names)),))
     return batches
 
 

@@ -1,9 +1,9 @@
 """The records that a host's start gate has kept: one folder for each start.
 
-salvage/20270103T021500/kept.json      the list, written when all is on the disk
-                        trades-0/*.log  raw batches, as in Kafka's segments
-                        alarm           exists while acknowledged records wait; says which
-                        dismissed       an operator has given its records up
+salvage/20270103T021500-x/kept.json       the list, written when all is on the disk
+                          trades-0/*.log  raw batches, as in Kafka's segments
+                          alarm           exists while acknowledged records wait; says which
+                          dismissed       an operator has given its records up
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ def kept(home: Path) -> list[Kept]:
 
 def expire(home: Path) -> None:
     """Delete what no alarm has pointed to for EXPIRY seconds."""
-    for folder in home.glob("*/"):
+    for folder in home.glob("2*T*-*/"):  # only its own
         with suppress(OSError):
             if not (folder / ALARM).exists() and time.time() - folder.stat().st_mtime > EXPIRY:
                 shutil.rmtree(folder)

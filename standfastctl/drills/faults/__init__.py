@@ -217,7 +217,8 @@ KINDS: dict[str, Kind] = {
     "power cut on all with one host staying dead": Kind(
         blackouts.stays_dead, _or_the_last, 5, 70, voter=CONTROLLER
     ),
-    **{kind: Kind(older.comes_back, _each_host, 0.25, 120) for kind in older.KINDS},
+    # Without a share: the schedule adds these on top.
+    **{kind: Kind(older.comes_back, _each_host, 0, 100) for kind in older.KINDS},
 }
 NOT_HERE = {
     "clock jumps under a running process": "the hosts of a lab share this machine's clock, which "

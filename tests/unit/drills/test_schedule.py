@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from standfastctl.drills.faults import KINDS, counted, places
+from standfastctl.drills.faults import KINDS, counted, older, places
 from standfastctl.drills.plan import Names, Planned
 from standfastctl.drills.schedule import flat, lasts, schedule
 
@@ -91,7 +91,9 @@ def test_every_combination_of_the_matrix_names_its_targets() -> None:
 
 
 def test_a_seed_means_on_zookeeper_what_it_meant_in_earlier_reports() -> None:
-    plans = [[list(map(str, batch)) for batch in schedule(seed, NAMES, 200)] for seed in range(3)]
+    drawn = [schedule(seed, NAMES, 200) for seed in range(3)]
+    plans = [[list(map(str, b)) for b in plan if b[0].kind not in older.KINDS] for plan in drawn]
+    assert [len(plan) + 1 for plan in plans] == list(map(len, drawn)), "and one older disk"
     assert hashlib.sha256(repr(plans).encode()).hexdigest().startswith("203595f97c365c05")
 
 

@@ -110,7 +110,7 @@ def test_a_new_disk_in_a_restored_quorum_is_no_rollback():
 
 
 def test_a_finding_is_an_alarm_until_it_is_dismissed_and_only_then_expires(tmp_path, capsys):
-    kept, rollback = tmp_path / store.FOLDER / "one", tmp_path / "rollback"
+    kept, rollback = tmp_path / store.FOLDER / "20270103T021500-a", tmp_path / "rollback"
     kept.mkdir(parents=True)
     losses = Losses(tmp_path, rollback)
     for path in (kept / store.ALARM, tmp_path / "truncations.log", rollback):

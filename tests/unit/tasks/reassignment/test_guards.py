@@ -35,7 +35,7 @@ def world(monkeypatch):
         elif "systemctl stop" in command:
             it.did.append("stop")
             it.runs = not it.stops
-        return "kafka"
+        return "" if "salvage" in command else "kafka"
 
     def look(_):
         brokers = {**HEALTHY.registry.brokers, **({4: "198.18.0.16:9092"} if it.runs else {})}
