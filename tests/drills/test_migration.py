@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from standfastctl import connect
+from standfastctl.cluster.files.layout import KAFKA
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import mute, phases
 from standfastctl.cluster.model import Migrating, Phase
@@ -19,8 +20,8 @@ from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.connect.inventory import MIGRATION
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
-from standfastctl.drills.faults import blackouts
-from standfastctl.drills.ground import Ground
+from standfastctl.drills.faults import blackouts, older
+from standfastctl.drills.ground import Entry, Ground
 from standfastctl.drills.outside import outside
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.stream import Stream
@@ -211,6 +212,30 @@ def test_at_rest_in_stage_3_the_last_in_sync_stays_dead_or_returns_empty(lean, b
             fault(it, Planned(fault.__name__, tuple(lean.hosts)[:1], aim=blackouts.LAST))
         run(both, "migrate", "--back")
         run(lean.path, "verify")
+
+
+@pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
+def test_an_older_disk_is_noticed_in_stage_2_and_none_on_the_way_back(lean, both, tmp_path):
+    """The stamps move from ZooKeeper to the controllers, and back."""
+    host, *_ = lean.hosts
+
+    def marked():
+        said = (
+            "journalctl -u kafka -u standfast-probe | grep -cE 'may lead|alarm (older|rollback)'"
+        )
+        return [int(connect.run(lean, name, sh(f"{said} || true"))) for name in lean.hosts]
+
+    with flowing(lean, "older", LITTLE) as stream:
+        it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
+        with Running(both, "migrate") as killed:
+            killed.says("^stage 3: ", LONGEST)
+        older.revert(it, [host], older.Age(folders=(KAFKA,)), True, Entry("older", "data", [host]))
+        it.flows()
+        it.in_sync()
+        assert marked() == [1, 0, 0]
+        run(both, "migrate", "--back")
+        assert marked() == [1, 0, 0]
+        run(lean.path, "salvage")
 
 
 def leak(cluster, name: str) -> None:
