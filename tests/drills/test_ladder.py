@@ -267,7 +267,6 @@ def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figu
             figure(one.rung.name, one.worst, one.rung.median)
 
 
-@kraft
 def test_no_healthy_disk_was_taken_for_an_older_one(ground: Ground) -> None:
     since = f"journalctl -u kafka -u standfast-probe --since @{ground.entries[0].at // 1000}"
     wrong = f"{since} | grep -E 'no replica on it may lead|alarm (older-disk|rollback)' || true"
