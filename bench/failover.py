@@ -30,9 +30,10 @@ TABLES = {"failover": (OURS, PLAIN, DEFAULTS), "modes": (OURS, KRAFT)}
 def main() -> int:
     """Measure, and publish after each turn. Ends with 1 where something does not come back."""
     args = _parsed()
-    older = f"commit {args.before}"
-    names = [*([older] if args.before else []), *(CONTESTANTS[of] for of in args.contestants)]
-    sites = {name: _site(n, name, args.session) for n, name in enumerate(dict.fromkeys(names))}
+    chosen = dict.fromkeys(CONTESTANTS[of] for of in args.contestants)
+    older = {f"{of}, {args.before}": of for of in (OURS, KRAFT) if args.before and of in chosen}
+    names = sorted([*older, *chosen], key=lambda name: older.get(name, name) == KRAFT)
+    sites = {name: _site(n, older.get(name, name), args.session) for n, name in enumerate(names)}
     found: dict[str, Rounds] = defaultdict(dict)
     with ExitStack() as labs:
         for number in range(args.rounds):
@@ -40,7 +41,7 @@ def main() -> int:
                 turn = Turn(name, site, found)
                 if not number:
                     labs.enter_context(site.bare(java=True))
-                    if name == older:
+                    if name in older:
                         site.of_commit(args.before)
                     turn.prepare()
                 # With Kafka's defaults a descent takes five minutes.
@@ -64,7 +65,7 @@ def _parsed() -> argparse.Namespace:
     more = "kill the machine of KRaft's active controller until it has died so often in all"
     add("--deaths", type=count, default=0, help=more)
     add("--session", type=count, metavar="MS", help="try this broker session; printed, not kept")
-    add("--before", metavar="COMMIT", help="compare with it; printed, not kept")
+    add("--before", metavar="COMMIT", help="each mode of that commit too; printed, not kept")
     return parser.parse_args()
 
 
