@@ -22,8 +22,8 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
+from standfast.common.servers import questions
 from standfast.errors import Failure
-from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.security import identities

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from standfast.kraft.controllers import Controllers
-from standfast.kraft.image import Image
-from standfast.kraft.records import Record
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.kraft.image import Image
+from standfast.common.kraft.records import Record
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.wait import LONG, wait_until
 

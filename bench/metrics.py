@@ -24,8 +24,8 @@ from bench.brokers import Brokers, brokers, scratch, settle
 from bench.contest import Figures
 from bench.intake import BATCHES, SMALL, TOPIC
 from bench.senders import PerfTest
-from standfast.probe.machine_figures import relay
-from standfast.servers.local import Server
+from standfast.common.servers.local import Server
+from standfast.host.probe.machine_figures import relay
 from standfastctl import connect
 from standfastctl.archives.artifacts import agent_archive
 from standfastctl.cluster.files.templating import as_yaml

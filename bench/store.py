@@ -31,7 +31,7 @@ from bench.brokers import Brokers, brokers, scratch
 from bench.contest import Figures
 from bench.senders import RATE
 from standfast import clients
-from standfast.collect.config import Config, load
+from standfast.collector.collect.config import Config, load
 from standfastctl import connect
 from standfastctl.connect.inventory import become_operator
 from standfastctl.drills.wait import LONG, Ended, wait_until

@@ -1,7 +1,8 @@
 """What runs on the hosts, and what a client of the cluster imports.
 
-The library is small: `from standfast.feed import Feed` sends records that must not be lost.
-All else are subcommands of `standfast` (see `standfast --help`).
+The top level is the library, for applications: `from standfast.feed import Feed` sends records that
+must not be lost. `collector` stores them, and `host` has the services beside the servers; both are
+run as subcommands of `standfast` (see `standfast --help`). All three build on `common`.
 """
 
 __version__ = "1.0.0"

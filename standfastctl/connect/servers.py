@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from confluent_kafka import Consumer, Producer
     from confluent_kafka.admin import AdminClient
 
-    from standfast.servers.topic_log import TopicLog
+    from standfast.common.servers.topic_log import TopicLog
 
 
 def measure(cluster: Cluster) -> None:
@@ -50,14 +50,14 @@ def zookeeper_answer(address: str, word: str, timeout: float = deadlines.CONNECT
     """Return the answer of the ZooKeeper at "host:port" to a four-letter word. `timeout` is in
     seconds. Raises OSError.
     """
-    from standfast.servers import questions
+    from standfast.common.servers import questions
 
     return questions.zookeeper_answer(address, word, timeout)
 
 
 def registry(cluster: Cluster, timeout: float = 2 * deadlines.CONNECT) -> dict[str, Any]:
     """Ask any voter for Kafka's nodes, and return them as ask_zookeeper.nodes does."""
-    from standfast.servers import ask_zookeeper
+    from standfast.common.servers import ask_zookeeper
 
     measure(cluster)
     return ask_zookeeper.nodes(cluster.zookeeper_connect.split(","), deadlines.stretched(timeout))
@@ -94,7 +94,7 @@ def topic_log(
     "read_uncommitted" they include open and aborted transactions, and the records behind them.
     Raises RemoteError if the brokers disagree on a leader.
     """
-    from standfast.servers.topic_log import TopicLog
+    from standfast.common.servers.topic_log import TopicLog
 
     agree_on_leaders(cluster, [topic])
     group, ends = "standfast-reading", "true"
@@ -106,7 +106,7 @@ def agree_on_leaders(cluster: Cluster, topics: Collection[str]) -> None:
     """Wait until the brokers that answer name the same leaders, or raise RemoteError. The control
     node may reach both sides of a cut that no host sees across.
     """
-    from standfast.servers import leaders
+    from standfast.common.servers import leaders
 
     brokers = {name: cluster.brokers[name] for name in cluster.there(cluster.hosts)}
     if what := leaders.dispute(brokers, topics):

@@ -189,7 +189,7 @@ def answered_since(cluster: Cluster, name: str, when: float) -> bool:
 
 def answer(cluster: Cluster, names: Iterable[str]) -> list[str]:
     """Return the machines that answer at any port, if only with a refusal."""
-    from standfast.servers import questions
+    from standfast.common.servers import questions
 
     def reached(name: str) -> bool:
         host, port, through = way(cluster, name)

@@ -8,7 +8,7 @@ import time
 from contextlib import closing
 from http.client import HTTPConnection
 
-from standfast.page import history
+from standfast.host.page import history
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from standfast.servers import questions
-from standfast.servers.ask_kafka import placed, words
+from standfast.common.servers import questions
+from standfast.common.servers.ask_kafka import placed, words
 from standfastctl import connect
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.model import Cluster

@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from standfast import deadlines
+from standfast.common.servers import ask, ask_kafka
+from standfast.common.servers.ask_kafka import complaint
 from standfast.deadlines import Deadline
-from standfast.servers import ask, ask_kafka
-from standfast.servers.ask_kafka import complaint
 from standfastctl import connect
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster

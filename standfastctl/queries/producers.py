@@ -11,8 +11,8 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from standfast.servers.ask import begun
-from standfast.servers.ask_kafka import complaint
+from standfast.common.servers.ask import begun
+from standfast.common.servers.ask_kafka import complaint
 from standfastctl import connect
 from standfastctl.cluster.files.layout import SPOOLS, STANDFAST
 from standfastctl.cluster.files.render import FileSet

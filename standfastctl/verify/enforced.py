@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple
 
-from standfast.servers import passwords
-from standfast.servers.grants import Grant, enforced
-from standfast.topics.surplus import denied, find
+from standfast.common.servers import passwords
+from standfast.common.servers.grants import Grant, enforced
+from standfast.host.topics.surplus import denied, find
 from standfastctl import connect, project
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster

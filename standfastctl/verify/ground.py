@@ -14,10 +14,10 @@ from pathlib import Path
 
 import paramiko
 
-from standfast.collect import try_sink
-from standfast.collect.config import tls
+from standfast.collector.collect import try_sink
+from standfast.collector.collect.config import tls
+from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure, UserError
-from standfast.sinks.postgresql import PostgresSink
 from standfastctl import connect
 from standfastctl.cluster.files.layout import FIREWALL, SPOOLS
 from standfastctl.cluster.files.render import FileSet

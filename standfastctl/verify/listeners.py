@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from standfast import deadlines
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfast.supervision import turns
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster, Host

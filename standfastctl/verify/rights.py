@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from confluent_kafka import TopicCollection
 
 from standfast import clients
-from standfast.servers.questions import kafka_metadata
+from standfast.common.servers.questions import kafka_metadata
 
 ANSWER = 10  # seconds
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from confluent_kafka import KafkaError, KafkaException
 
 from standfast import clients, deadlines
-from standfast.protocol import requests
+from standfast.common.protocol import requests
 from standfast.supervision import turns
 from standfastctl.cluster.model import Cluster
 

@@ -22,7 +22,7 @@ from functools import partial
 import pytest
 from confluent_kafka import TopicPartition
 
-from standfast.page import history
+from standfast.host.page import history
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect
 from standfastctl.cluster.files.layout import (
@@ -61,7 +61,7 @@ LETTERS = "trades.dead-letter"
 FLIPS = f"python3 -c {shlex.quote(FLIP)}"
 # The probe as deployed, but for one thread, which fails at its first turn.
 FAILS = (
-    "from standfast.probe.machine_figures import Machine; Machine.turn = None; "
+    "from standfast.host.probe.machine_figures import Machine; Machine.turn = None; "
     "from standfast.__main__ import main; main()"
 )
 # Hands the relay argv[1] records of argv[2] bytes.

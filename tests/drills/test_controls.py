@@ -17,8 +17,8 @@ from confluent_kafka import TopicPartition
 
 from standfast import clients
 from standfast.audit.union import FeedTotal, Verdict
+from standfast.common.kraft.controllers import Controllers
 from standfast.feed.ledger import read_ledger
-from standfast.kraft.controllers import Controllers
 from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.cluster.files.layout import DATA

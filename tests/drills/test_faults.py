@@ -16,8 +16,8 @@ from itertools import zip_longest
 
 import pytest
 
+from standfast.common.kraft.controllers import Controllers
 from standfast.feed.ledger import read_ledger
-from standfast.kraft.controllers import Controllers
 from standfastctl import connect
 from standfastctl.cluster.files.layout import PROBE
 from standfastctl.cluster.model import Cluster

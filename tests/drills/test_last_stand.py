@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from standfast.servers import questions
-from standfast.servers.voters import BY_METADATA
+from standfast.common.servers import questions
+from standfast.common.servers.voters import BY_METADATA
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts, monitor

@@ -20,8 +20,8 @@ from tests.drills.own_topic import topic, whole
 
 pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
 RUNNING = older.AGES["snapshot of a running host"]
-NO_STAMPS = {"on_disk/stamp.py": "def parsed(texts): return {}"}
-NO_SALVAGE = {"gate/discards.py": "def keep(*_): pass"}
+NO_STAMPS = {"host/on_disk/stamp.py": "def parsed(texts): return {}"}
+NO_SALVAGE = {"host/gate/discards.py": "def keep(*_): pass"}
 
 
 def missing(it):

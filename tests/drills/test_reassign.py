@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from standfast.servers import reassignments
+from standfast.common.servers import reassignments
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from standfast.page import history
+from standfast.host.page import history
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.monitoring.agent import exported

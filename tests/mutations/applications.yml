@@ -23,13 +23,13 @@ standfastctl/cluster/security/grants.py:
     - why: A revoked application's open sessions would go on, if it had a password.
       text: APPLICATIONS), name)
       becomes: APPLICATIONS),)
-consumers/standfast/servers/created.py:
+consumers/standfast/common/servers/created.py:
   tests: [cluster/security/test_applications]
   without:
     - why: An application's topic would stay on too few brokers.
       text: ') < self.replication:'
       becomes: ') < 2:'
-consumers/standfast/topics/repair.py:
+consumers/standfast/host/topics/repair.py:
   tests: [cluster/security/test_applications]
   without:
     - why: A deploy could undo a guardian's min ISR, or disturb a reassignment.
@@ -50,8 +50,8 @@ standfastctl/cluster/settings/values.py:
     - why: Compaction would remove records within the promised days.
       text: ' + _compaction(cluster, topic, facts)'
       becomes: ''
-consumers/standfast/on_disk/copies.py:
-  tests: [standfast/on_disk/test_copies]
+consumers/standfast/host/on_disk/copies.py:
+  tests: [standfast/host/on_disk/test_copies]
   without:
     - why: Every replica of a topic that was compacted once would count as damaged.
       text: compacted or partition in self.cleaned
@@ -62,13 +62,13 @@ standfastctl/verify/enforced.py:
     - why: An application would keep a right that the inventory took from it, unnoticed.
       text: '_surplus(cluster, mine, users) + '
       becomes: ''
-consumers/standfast/topics/surplus.py:
+consumers/standfast/host/topics/surplus.py:
   tests: [verify/test_enforced]
   without:
     - why: An outdated inventory could undo a revocation.
       text: 'not one.operation.startswith(NOT) and '
       becomes: ''
-consumers/standfast/topics/rights.py:
+consumers/standfast/host/topics/rights.py:
   tests: [verify/test_enforced]
   without:
     - why: An outdated inventory would shut applications out, and strand the records of a relay.

@@ -27,8 +27,8 @@ standfastctl/tasks/reassignment/movement.py:
       text: found or unfinished(seen.topics, made)
       becomes: found
 
-consumers/standfast/collect/topic_ids.py:
-  tests: [standfast/collect/test_topic_ids]
+consumers/standfast/collector/collect/topic_ids.py:
+  tests: [standfast/collector/collect/test_topic_ids]
   without:
     - why: New records would be stored under a deleted topic's id, and pass for duplicates.
       text: if all(self._ids.get(topic, found) == found for topic, found in first.items())

@@ -1,7 +1,7 @@
 # What lets the last broker write alone, and nobody else; and what puts everything back.
 
-consumers/standfast/guardian/guardian.py:
-  tests: [standfast/guardian/test_turn, standfast/guardian/test_guardian]
+consumers/standfast/host/guardian/guardian.py:
+  tests: [standfast/host/guardian/test_turn, standfast/host/guardian/test_guardian]
   without:
     - why: A broker that answers is not dead, though it is not registered.
       text: answering = self._ask(missing | (registered - self._met))
@@ -28,8 +28,8 @@ consumers/standfast/guardian/guardian.py:
       text: self._start, self._met = start, frozenset()
       becomes: self._start = start
 
-consumers/standfast/guardian/decide.py:
-  tests: [standfast/guardian/test_guardian, standfast/guardian/test_table, standfast/guardian/test_world]
+consumers/standfast/host/guardian/decide.py:
+  tests: [standfast/host/guardian/test_guardian, standfast/host/guardian/test_table, standfast/host/guardian/test_world]
   without:
     - why: The first of three that start together is no survivor.
       text: return seconds >= (BELIEF if noted or seen.met.intersection(brokers) else STARTING)
@@ -53,15 +53,15 @@ consumers/standfast/guardian/decide.py:
       text: if own.get(k) == ALONE[k] != v}
       becomes: if ALONE[k] != v}
 
-consumers/standfast/quorum/interface.py:
-  tests: [standfast/guardian/test_table]
+consumers/standfast/host/quorum/interface.py:
+  tests: [standfast/host/guardian/test_table]
   without:
     - why: A record that is written alone is on the disk before it is acknowledged.
       text: '"flush.messages": "1"}'
       becomes: '"flush.messages": "1000"}'
 
-consumers/standfast/quorum/registry.py:
-  tests: [standfast/quorum/test_registry]
+consumers/standfast/host/quorum/registry.py:
+  tests: [standfast/host/quorum/test_registry]
   without:
     - why: No answer of a ZooKeeper that lags behind is believed.
       text: self._client.sync_async("/brokers").get(timeout=PATIENCE)
@@ -94,15 +94,15 @@ consumers/standfast/textfile.py:
       text: os.fsync(handle)
       becomes: pass
 
-consumers/standfast/ensemble/command.py:
-  tests: [standfast/ensemble/test_ensemble]
+consumers/standfast/host/ensemble/command.py:
+  tests: [standfast/host/ensemble/test_ensemble]
   without:
     - why: ZooKeeper's data are copied before an ensemble is narrowed.
       text: copy = _copy(places.home, voter.folders)
       becomes: copy = None
 
-consumers/standfast/ensemble/zookeeper.py:
-  tests: [standfast/ensemble/test_ensemble]
+consumers/standfast/host/ensemble/zookeeper.py:
+  tests: [standfast/host/ensemble/test_ensemble]
   without:
     - why: A quorum of one begins an epoch of its own.
       text: '"standaloneEnabled=false",'

@@ -14,15 +14,15 @@ standfastctl/tasks/audit/audit.py:
       text: connect.agree_on_leaders(cluster, [asked.topic] if asked.topic else kept)
       becomes: pass
 
-consumers/standfast/servers/leaders.py:
+consumers/standfast/common/servers/leaders.py:
   tests: [connect/test_topic_log]
   without:
     - why: A host does not read a deposed leader's log, whatever the control node reaches.
       text: 'raise Failure("kafka", f"{what}; {REMEDY}")'
       becomes: pass
 
-consumers/standfast/servers/topic_log.py:
-  tests: [standfast/servers/test_topic_log, standfast/audit/test_audit, standfast/audit/test_missed]
+consumers/standfast/common/servers/topic_log.py:
+  tests: [standfast/common/servers/test_topic_log, standfast/collector/audit/test_audit, standfast/collector/audit/test_missed]
   without:
     - why: A log that could not be read is never good.
       text: 'self.complaint = f"offset {offset}: {error.str()}"'
@@ -34,8 +34,8 @@ consumers/standfast/servers/topic_log.py:
       text: raise Failure(f"{self.topic}/{self.number}", self.complaint)
       becomes: return
 
-consumers/standfast/audit/audit.py:
-  tests: [standfast/audit/test_audit, standfast/audit/test_missed]
+consumers/standfast/collector/audit/audit.py:
+  tests: [standfast/collector/audit/test_audit, standfast/collector/audit/test_missed]
   without:
     - why: What the group has not stored yet is late, not missing.
       text: max(0, committed[n])) for n in numbers}
@@ -56,8 +56,8 @@ consumers/standfast/audit/audit.py:
       text: if stable != end or stable >= high
       becomes: if True
 
-consumers/standfast/audit/together.py:
-  tests: [standfast/audit/test_audit]
+consumers/standfast/collector/audit/together.py:
+  tests: [standfast/collector/audit/test_audit]
   without:
     - why: Of several hosts' looks the earliest position counts, or what is late were missing.
       text: committed = min(row["committed"] for row in rows)
@@ -72,8 +72,8 @@ consumers/standfast/audit/together.py:
       text: gone=_gone(rows)
       becomes: gone=Ranges()
 
-consumers/standfast/audit/refill.py:
-  tests: [standfast/audit/test_missed, standfast/audit/test_audit]
+consumers/standfast/collector/audit/refill.py:
+  tests: [standfast/collector/audit/test_missed, standfast/collector/audit/test_audit]
   without:
     - why: A record that no sink takes is told, and not written.
       text: if reason := unfit(record, self._config.max_record_bytes, self._config.format)
@@ -97,8 +97,8 @@ consumers/standfast/audit/refill.py:
       text: log.whole()
       becomes: pass
 
-consumers/standfast/audit/revive.py:
-  tests: [standfast/audit/test_missed, standfast/audit/test_audit]
+consumers/standfast/collector/audit/revive.py:
+  tests: [standfast/collector/audit/test_missed, standfast/collector/audit/test_audit]
   without:
     - why: Dead letters of a topic that was made anew are not looked for in the new one.
       text: there = ids.get(name) == its_id

@@ -31,8 +31,8 @@ consumers/standfast/feed/feed.py:
       text: self._writer.again()
       becomes: pass
 
-consumers/standfast/collect/positions.py:
-  tests: [standfast/collect/test_collector, standfast/collect/test_with_kafka]
+consumers/standfast/collector/collect/positions.py:
+  tests: [standfast/collector/collect/test_collector, standfast/collector/collect/test_with_kafka]
   without:
     - why: A late answer to a commit does not close a newer one.
       text: if p.error is None and known is not None and known[0] == p.offset
@@ -44,8 +44,8 @@ consumers/standfast/collect/positions.py:
       text: if self._anew.get(record.topic, record.topic_id) == record.topic_id
       becomes: if True
 
-consumers/standfast/collect/collector.py:
-  tests: [standfast/collect/test_collector, standfast/collect/test_with_kafka]
+consumers/standfast/collector/collect/collector.py:
+  tests: [standfast/collector/collect/test_collector, standfast/collector/collect/test_with_kafka]
   without:
     - why: What is stored is committed before a collector stops.
       text: |-
@@ -74,8 +74,8 @@ consumers/standfast/collect/collector.py:
       text: stop=stop,
       becomes: stop=None,
 
-consumers/standfast/collect/topic_ids.py:
-  tests: [standfast/collect/test_topic_ids]
+consumers/standfast/collector/collect/topic_ids.py:
+  tests: [standfast/collector/collect/test_topic_ids]
   without:
     - why: A topic that was made anew is read from its beginning.
       text: if before is not None and before != found
@@ -84,8 +84,8 @@ consumers/standfast/collect/topic_ids.py:
       text: self._wanted = time.monotonic()
       becomes: pass
 
-consumers/standfast/collect/keeping.py:
-  tests: [standfast/collect/test_collector, standfast/sinks/test_sinks]
+consumers/standfast/collector/collect/keeping.py:
+  tests: [standfast/collector/collect/test_collector, standfast/collector/sinks/test_sinks]
   without:
     - why: A sink whose tables take nothing makes no dead letters of good records.
       text: if not self.sink.takes(good[0])
@@ -94,8 +94,8 @@ consumers/standfast/collect/keeping.py:
       text: raise NotSent(left, self.letters.error)
       becomes: pass
 
-consumers/standfast/collect/strangers.py:
-  tests: [standfast/collect/test_strangers]
+consumers/standfast/collector/collect/strangers.py:
+  tests: [standfast/collector/collect/test_strangers]
   without:
     - why: A stranger in the group is told apart from the collector's own members.
       text: if not instance.startswith(f"{self._name}-")]
@@ -104,8 +104,8 @@ consumers/standfast/collect/strangers.py:
       text: 'raise ConnectionError(f"the group cannot be described: error {error}")'
       becomes: return []
 
-consumers/standfast/sinks/base.py:
-  tests: [standfast/sinks/test_sinks, ../servers/test_postgresql]
+consumers/standfast/collector/sinks/base.py:
+  tests: [standfast/collector/sinks/test_sinks, ../servers/test_postgresql]
   without:
     - why: Two collectors that store one record in the same moment store it once.
       text: if rows and self._insert(schema.INSERT_RECORD, rows) != len(rows)
@@ -119,14 +119,14 @@ consumers/standfast/sinks/base.py:
       text: self._insert(schema.REVIVED, [record.id for record in batch])
       becomes: pass
 
-consumers/standfast/sinks/sqlite.py:
-  tests: [standfast/sinks/test_sinks]
+consumers/standfast/collector/sinks/sqlite.py:
+  tests: [standfast/collector/sinks/test_sinks]
   without:
     - why: What is committed is on the disk, not in the page cache.
       text: 'connection.execute("PRAGMA synchronous = FULL")'
       becomes: 'connection.execute("PRAGMA synchronous = OFF")'
 
-consumers/standfast/sinks/postgresql.py:
+consumers/standfast/collector/sinks/postgresql.py:
   tests: [../servers/test_postgresql]
   without:
     - why: What is committed is on the database's disk.
@@ -162,8 +162,8 @@ consumers/standfast/sinks/postgresql.py:
       text: target_session_attrs="read-write"
       becomes: target_session_attrs="any"
 
-consumers/standfast/collect/dead_letters.py:
-  tests: [standfast/collect/test_dead_letters]
+consumers/standfast/collector/collect/dead_letters.py:
+  tests: [standfast/collector/collect/test_dead_letters]
   without:
     - why: A dead letter counts once the brokers have it.
       text: 'return {key: self._confirmed[key] for key in wanted & self._confirmed.keys()}'
@@ -178,8 +178,8 @@ consumers/standfast/collect/dead_letters.py:
       text: self._produce(record, reason, without + 1)
       becomes: pass
 
-consumers/standfast/sinks/judging.py:
-  tests: [standfast/sinks/test_sinks]
+consumers/standfast/collector/sinks/judging.py:
+  tests: [standfast/collector/sinks/test_sinks]
   without:
     - why: A record that differs in a header of its own is not hidden as a repeat.
       text: if not pair[0].startswith("standfast-")

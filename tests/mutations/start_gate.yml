@@ -1,7 +1,7 @@
 # What keeps a damaged copy from leading, or from voting.
 
-consumers/standfast/gate/broker.py:
-  tests: [standfast/gate/test_broker, standfast/gate/test_decide]
+consumers/standfast/host/gate/broker.py:
+  tests: [standfast/host/gate/test_broker, standfast/host/gate/test_decide]
   without:
     - why: A broker learns that a copy is missing which ZooKeeper holds to be in sync.
       text: names = {name for name, state in seen.states.items() if me in (state.isr or state.replicas)}
@@ -35,8 +35,8 @@ consumers/standfast/gate/broker.py:
       text: return f"{quorum.title} does not say any more which copies are in sync ({again})"
       becomes: break
 
-consumers/standfast/quorum/zookeeper.py:
-  tests: [standfast/gate/test_broker]
+consumers/standfast/host/quorum/zookeeper.py:
+  tests: [standfast/host/gate/test_broker]
   without:
     - why: No answer from before a power cut is believed.
       text: client.sync_async("/brokers").get(timeout=SLOW)
@@ -45,8 +45,8 @@ consumers/standfast/quorum/zookeeper.py:
       text: 'seen.flushed[name] = own["flush.messages"] == "1" if "flush.messages" in own else flush'
       becomes: seen.flushed[name] = False
 
-consumers/standfast/servers/registered.py:
-  tests: [standfast/gate/test_broker]
+consumers/standfast/common/servers/registered.py:
+  tests: [standfast/host/gate/test_broker]
   without:
     - why: An in-sync set is not cut after somebody else changed it.
       text: json.dumps(after).encode(), seen.version)
@@ -55,8 +55,8 @@ consumers/standfast/servers/registered.py:
       text: transaction.create(f"/brokers/ids/{other}")
       becomes: continue
 
-consumers/standfast/gate/decide.py:
-  tests: [standfast/gate/test_decide, standfast/gate/test_broker]
+consumers/standfast/host/gate/decide.py:
+  tests: [standfast/host/gate/test_decide, standfast/host/gate/test_broker]
   without:
     - why: A damaged copy that is the last one in sync does not lead.
       text: "if not rest:\n            return Step.HELD"
@@ -71,8 +71,8 @@ consumers/standfast/gate/decide.py:
       text: return whole if whole and not led else Step.START
       becomes: return Step.START
 
-consumers/standfast/on_disk/copies.py:
-  tests: [standfast/on_disk/test_copies]
+consumers/standfast/host/on_disk/copies.py:
+  tests: [standfast/host/on_disk/test_copies]
   without:
     - why: A damaged checkpoint of high watermarks does not excuse a short log.
       text: if self._high else recovered
@@ -96,8 +96,8 @@ consumers/standfast/on_disk/copies.py:
       text: os.fsync(out.fileno())
       becomes: pass
 
-consumers/standfast/on_disk/segments.py:
-  tests: [standfast/on_disk/test_copies]
+consumers/standfast/host/on_disk/segments.py:
+  tests: [standfast/host/on_disk/test_copies]
   without:
     - why: A batch whose length is wrong is no torn end while whole batches follow it.
       text: if _goes_on(data, position, base)
@@ -119,8 +119,8 @@ consumers/standfast/on_disk/segments.py:
         except OSError:
                 return {}
 
-consumers/standfast/gate/voter.py:
-  tests: [standfast/gate/test_voter]
+consumers/standfast/host/gate/voter.py:
+  tests: [standfast/host/gate/test_voter]
   without:
     - why: A voter with damaged data does not start until the others serve without it.
       text: if not any(quorum(others) for _ in turns(args.deadline, EVERY))
@@ -135,8 +135,8 @@ consumers/standfast/gate/voter.py:
       text: ensemble.leave_out(places)
       becomes: pass
 
-consumers/standfast/on_disk/zookeeper.py:
-  tests: [standfast/on_disk/test_zookeeper]
+consumers/standfast/host/on_disk/zookeeper.py:
+  tests: [standfast/host/on_disk/test_zookeeper]
   without:
     - why: A voter does not start on a snapshot with a flipped bit.
       text: if not _sealed(newest)
@@ -151,8 +151,8 @@ consumers/standfast/on_disk/zookeeper.py:
       text: return f"{data} holds no snapshot, and {log} holds transactions" if logs else ""
       becomes: return ""
 
-consumers/standfast/gate/clock.py:
-  tests: [standfast/gate/test_clock]
+consumers/standfast/host/gate/clock.py:
+  tests: [standfast/host/gate/test_clock]
   without:
     - why: A clock that went back for days lets no broker start.
       text: if not known or any(-BACK <= now - at <= outage for at in known)
@@ -167,15 +167,15 @@ consumers/standfast/gate/clock.py:
       text: for path in (data / CHECKPOINT, home / WORD)
       becomes: for path in (data / CHECKPOINT,)
 
-consumers/standfast/gate/command.py:
-  tests: [standfast/gate/test_clock, standfast/test_unit_lines]
+consumers/standfast/host/gate/command.py:
+  tests: [standfast/host/gate/test_clock, standfast/test_unit_lines]
   without:
     - why: The clock is judged before any copy is.
       text: return 1 if clock.holds(args) else broker.run(args)
       becomes: return broker.run(args)
 
-consumers/standfast/gate/held.py:
-  tests: [standfast/gate/test_held, standfast/gate/test_voter]
+consumers/standfast/host/gate/held.py:
+  tests: [standfast/host/gate/test_held, standfast/host/gate/test_voter]
   without:
     - why: A full disk keeps no alarm back.
       text: 'with suppress(OSError):  # a full disk must not keep an alarm back; its end is not told then'
@@ -184,8 +184,8 @@ consumers/standfast/gate/held.py:
       text: _file(home, cause).unlink()
       becomes: pass
 
-consumers/standfast/on_disk/aside.py:
-  tests: [standfast/on_disk/test_copies, standfast/gate/test_voter]
+consumers/standfast/host/on_disk/aside.py:
+  tests: [standfast/host/on_disk/test_copies, standfast/host/gate/test_voter]
   without:
     - why: What is damaged is moved where it has a disk of its own, never copied.
       text: if error.errno != errno.EXDEV

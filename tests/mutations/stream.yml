@@ -71,7 +71,7 @@ consumers/standfast/feed/holdback.py:
       text: if ticket not in records}
       becomes: '}'
 
-consumers/standfast/collect/config.py:
+consumers/standfast/collector/collect/config.py:
   tests: [cluster/files/test_sink_keys]
   without:
     - why: An authority alone verifies the server.

@@ -16,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
-from standfast.servers.ask import servers
+from standfast.common.servers.ask import servers
 from standfastctl.archives.artifacts import crypto_place
 from standfastctl.cluster.files.layout import DATA, IDENTITIES, SNAPSHOTS, TRANSACTIONS
 from standfastctl.cluster.files.render import Artifact

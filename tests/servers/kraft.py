@@ -18,7 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
-from standfast.on_disk.format import FEATURES, METADATA_VERSION
+from standfast.host.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers as archives
 from standfastctl.cluster.files.layout import DATA, METADATA
 from standfastctl.cluster.inventory.load import load

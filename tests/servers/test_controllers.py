@@ -15,14 +15,14 @@ import pytest
 from rich.console import Console
 
 from standfast.__main__ import main
-from standfast.ensemble import command
-from standfast.ensemble.ensemble import Places
-from standfast.gate import controller as gate
-from standfast.kraft.controllers import Controllers
-from standfast.kraft.image import CLUSTER, Image
-from standfast.on_disk import metadata_log
-from standfast.on_disk.format import FEATURES
-from standfast.on_disk.metadata_log import FOLDER
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.kraft.image import CLUSTER, Image
+from standfast.host.ensemble import command
+from standfast.host.ensemble.ensemble import Places
+from standfast.host.gate import controller as gate
+from standfast.host.on_disk import metadata_log
+from standfast.host.on_disk.format import FEATURES
+from standfast.host.on_disk.metadata_log import FOLDER
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.recovery.ensemble import Narrow, Sight, last_stand
 from standfastctl.tasks.recovery import ensemble, rejoin

@@ -20,11 +20,11 @@ from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
-from standfast.kraft.controllers import Controllers, Declined
-from standfast.kraft.image import NO_LEADER, TOPIC, Image, Partition
-from standfast.quorum import election, elector, kept
-from standfast.quorum import kraft as quorum
-from standfast.quorum.interface import Local
+from standfast.common.kraft.controllers import Controllers, Declined
+from standfast.common.kraft.image import NO_LEADER, TOPIC, Image, Partition
+from standfast.host.quorum import election, elector, kept
+from standfast.host.quorum import kraft as quorum
+from standfast.host.quorum.interface import Local
 from standfastctl.connect import authority
 from tests.servers import ensemble, kraft
 from tests.servers.ensemble import eventually, until

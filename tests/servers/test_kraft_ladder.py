@@ -18,15 +18,15 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from standfast.__main__ import main
-from standfast.gate import broker as gate
-from standfast.guardian import guardian
-from standfast.kraft import notes
-from standfast.kraft.controllers import Controllers, Declined
-from standfast.kraft.image import NO_LEADER, Image, Partition
-from standfast.on_disk import formatted, metadata_log, small_files
-from standfast.quorum import elector, hazards
-from standfast.quorum import kraft as quorum
-from standfast.quorum.connect import connect
+from standfast.common.kraft import notes
+from standfast.common.kraft.controllers import Controllers, Declined
+from standfast.common.kraft.image import NO_LEADER, Image, Partition
+from standfast.host.gate import broker as gate
+from standfast.host.guardian import guardian
+from standfast.host.on_disk import formatted, metadata_log, small_files
+from standfast.host.quorum import elector, hazards
+from standfast.host.quorum import kraft as quorum
+from standfast.host.quorum.connect import connect
 from tests.servers import kraft
 from tests.servers.ensemble import PATIENCE, eventually
 from tests.unit.election_base import Model

@@ -7,7 +7,7 @@ import pytest
 from confluent_kafka.admin import NewTopic
 from rich.console import Console
 
-from standfast.kraft.controllers import Controllers, describe
+from standfast.common.kraft.controllers import Controllers, describe
 from standfastctl import connect
 from standfastctl.cluster.reassignment.spread import drain, spread
 from standfastctl.drills.wait import wait_until

@@ -15,11 +15,11 @@ from confluent_kafka.admin import NewTopic
 
 from standfast import clients
 from standfast.__main__ import main
-from standfast.kraft.controllers import Controllers, Declined, configured, describe
-from standfast.kraft.image import CLUSTER, TOPIC, Image
-from standfast.on_disk import copies, formatted, metadata_log, seed
-from standfast.servers import quotas
-from standfast.servers.grants import enforced
+from standfast.common.kraft.controllers import Controllers, Declined, configured, describe
+from standfast.common.kraft.image import CLUSTER, TOPIC, Image
+from standfast.common.servers import quotas
+from standfast.common.servers.grants import enforced
+from standfast.host.on_disk import copies, formatted, metadata_log, seed
 from standfastctl import connect
 from standfastctl.cluster.model import Application
 from standfastctl.cluster.recovery.partitions import Copy
@@ -85,7 +85,7 @@ def test_notes_are_read_back_from_the_log_and_from_a_snapshot(tmp_path):
 @pytest.mark.drill
 def test_a_broker_starts_from_the_present_and_not_from_the_latest_snapshot(tmp_path, monkeypatch):
     """Else it may set aside a replica that is newer: that is a race, so the offset is asserted."""
-    monkeypatch.setattr("standfast.quorum.kraft.HOME", tmp_path / "none")
+    monkeypatch.setattr("standfast.host.quorum.kraft.HOME", tmp_path / "none")
     cluster = snapshotting()
     addresses = list(cluster.controllers.values())
     with kraft.Servers(tmp_path) as servers, Controllers(addresses) as controllers:

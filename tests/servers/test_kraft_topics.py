@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from standfast import clients
-from standfast.topics import command as topics
+from standfast.host.topics import command as topics
 from standfastctl.cluster.files.layout import IDENTITIES
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Application, Cluster

@@ -11,8 +11,8 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from standfast.kraft.controllers import Controllers, Declined
-from standfast.on_disk import format as formatting
+from standfast.common.kraft.controllers import Controllers, Declined
+from standfast.host.on_disk import format as formatting
 from standfastctl.archives import servers as archives
 from standfastctl.cluster.model import Controller
 from standfastctl.cluster.observed.seen import Registry, Snapshot, TopicsSeen

@@ -14,16 +14,16 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from standfast.kraft import notes
-from standfast.kraft.controllers import Controllers
-from standfast.kraft.image import CLUSTER
-from standfast.metrics.text import parsed
-from standfast.probe import machine_figures, process
-from standfast.probe.decide import Process
-from standfast.probe.probe import Watch
-from standfast.probe.unregistered import SERVED, OnKRaft
-from standfast.servers import ask, ask_kraft
-from standfast.servers.local import Server
+from standfast.common.kraft import notes
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.kraft.image import CLUSTER
+from standfast.common.metrics.text import parsed
+from standfast.common.servers import ask, ask_kraft
+from standfast.common.servers.local import Server
+from standfast.host.probe import machine_figures, process
+from standfast.host.probe.decide import Process
+from standfast.host.probe.probe import Watch
+from standfast.host.probe.unregistered import SERVED, OnKRaft
 from standfastctl.archives import servers as archives
 from standfastctl.cluster.files.templating import as_yaml
 from standfastctl.cluster.health import servers as health

@@ -21,17 +21,17 @@ from confluent_kafka.admin import NewTopic
 
 from standfast import clients
 from standfast.__main__ import main
-from standfast.gate.broker import ADDRESS
-from standfast.kraft.controllers import Controllers
-from standfast.on_disk import formatted, metadata_log, seed
-from standfast.probe.decide import Process
-from standfast.probe.dual_write import DualWrite
-from standfast.quorum import connect as quorums
-from standfast.quorum.interface import ALONE, Action, Quorum, Record, Sight, Unknown
-from standfast.quorum.migrating import MIGRATION
-from standfast.quorum.registry import EPOCH, RECORD
-from standfast.servers import grants, passwords, questions, quotas
-from standfast.servers.local import Server
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.servers import grants, passwords, questions, quotas
+from standfast.common.servers.local import Server
+from standfast.host.gate.broker import ADDRESS
+from standfast.host.on_disk import formatted, metadata_log, seed
+from standfast.host.probe.decide import Process
+from standfast.host.probe.dual_write import DualWrite
+from standfast.host.quorum import connect as quorums
+from standfast.host.quorum.interface import ALONE, Action, Quorum, Record, Sight, Unknown
+from standfast.host.quorum.migrating import MIGRATION
+from standfast.host.quorum.registry import EPOCH, RECORD
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import facts, mute, phases
@@ -70,7 +70,7 @@ class Site:
         self.sent, self.before = 0, facts.Facts()
         patch.setenv(clients.IDENTITY, str(authority.operator(self.cluster)))
         patch.setenv(ADDRESS, self.address)
-        patch.setattr("standfast.quorum.kraft.HOME", folder / "none")
+        patch.setattr("standfast.host.quorum.kraft.HOME", folder / "none")
 
     def start_zookeeper(self, first: bool = False) -> None:
         self.zookeeper.start(phases.at(self.inventory, START), HOST, first)

@@ -20,16 +20,16 @@ import psycopg
 import pytest
 
 from standfast.__main__ import main
-from standfast.collect.try_sink import attempt
+from standfast.collector.collect.try_sink import attempt
+from standfast.collector.sinks import postgresql, schema
+from standfast.collector.sinks.base import Raced, Refused, TooSlow, Unavailable
+from standfast.collector.sinks.judging import Written
+from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure
 from standfast.records import LONGEST_FEED, Record
-from standfast.sinks import postgresql, schema
-from standfast.sinks.base import Raced, Refused, TooSlow, Unavailable
-from standfast.sinks.judging import Written
-from standfast.sinks.postgresql import PostgresSink
 from standfastctl.cluster.files import readback
-from tests.unit.standfast.collect.test_config import GOOD
-from tests.unit.standfast.sinks.sinks_base import (
+from tests.unit.standfast.collector.collect.test_config import GOOD
+from tests.unit.standfast.collector.sinks.sinks_base import (
     FORWARDED,
     FORWARDED_MARKED,
     FOUND,

@@ -8,9 +8,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from standfast.__main__ import main
-from standfast.on_disk import formatted
-from standfast.on_disk.copies import Data
-from standfast.quorum import kraft as quorum
+from standfast.host.on_disk import formatted
+from standfast.host.on_disk.copies import Data
+from standfast.host.quorum import kraft as quorum
 from tests.servers import kraft
 from tests.servers.ensemble import PATIENCE, eventually
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from standfast.collect.config import SinkConfig
-from standfast.collect.try_sink import attempt
+from standfast.collector.collect.config import SinkConfig
+from standfast.collector.collect.try_sink import attempt
+from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure
-from standfast.sinks.postgresql import PostgresSink
 from standfastctl.verify.sink_link import lacking
 from tests.servers.test_postgresql import NOBODY
 

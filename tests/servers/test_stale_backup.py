@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from standfast.on_disk import copies
-from standfast.servers import questions
+from standfast.common.servers import questions
+from standfast.host.on_disk import copies
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.recovery.partitions import Copy

@@ -1,6 +1,6 @@
 """A partition's leader, answered from a replica's folder as Kafka would."""
 
-from standfast.on_disk.segments import batches, segments
+from standfast.host.on_disk.segments import batches, segments
 from tests.unit.log_base import batch
 
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from standfast.metrics.text import Sample, parsed, sample, text
-from standfast.page.sight import Sight
-from standfast.probe import cluster_figures as figures
-from standfast.probe.cluster_alarms import Seen
-from standfast.servers.questions import Partition
-from standfast.timeline.events import event
+from standfast.common.metrics.text import Sample, parsed, sample, text
+from standfast.common.servers.questions import Partition
+from standfast.host.page.sight import Sight
+from standfast.host.probe import cluster_figures as figures
+from standfast.host.probe.cluster_alarms import Seen
+from standfast.host.timeline.events import event
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.tasks.monitoring import gather

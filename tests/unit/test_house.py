@@ -25,9 +25,7 @@ PLACES = [Path(row[0].strip(" `")) for row in ROWS]
 OTHERS = {place.stem: row[2] for place, row in zip(PLACES, ROWS, strict=True) if len(row) == 3}
 # The folders inside a package, each below those that it may import.
 INSIDE = [
-    f"{place.parent.name}.{place.name}"
-    for place, row in zip(PLACES, ROWS, strict=True)
-    if len(row) == 2
+    ".".join(place.parts[1:]) for place, row in zip(PLACES, ROWS, strict=True) if len(row) == 2
 ]
 MOST = 9  # files beside the folders of a package
 # They only keep the module names of an earlier release importable.
@@ -42,8 +40,11 @@ def may_import(importer: str, imported: str) -> bool:
         return package != "standfast"
     if package != other:
         return OTHERS[package].strip() == "all" or f"`{other}`" in OTHERS[package]
-    here, there = (".".join(name.split(".")[:2]) for name in (importer, imported))
-    if there not in INSIDE or here == there:
+    here, there = (
+        next((one for one in INSIDE if f"{name}.".startswith(f"{one}.")), "")
+        for name in (importer, imported)
+    )
+    if not there or here == there:
         return True
     return here in INSIDE and INSIDE.index(there) < INSIDE.index(here)
 
@@ -123,8 +124,10 @@ def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(pa
     folder = ROOT / package
     beside = sorted(path.name for path in set(folder.iterdir()) - ALIASES if path.is_file())
     assert len(beside) <= MOST, beside
-    inside = {f"{folder.name}.{path.parent.name}" for path in folder.glob("*/*.py")}
-    assert inside == {name for name in INSIDE if name.split(".")[0] == folder.name}
+    listed = [place for place in PLACES if place.is_relative_to(package) and place != Path(package)]
+    inside = {path.parent.relative_to(ROOT) for path in folder.glob("*/**/[!_]*.py")}
+    assert [one for one in inside if not any(map(one.is_relative_to, listed))] == []
+    assert set(listed) <= inside
 
 
 def test_a_long_file_says_why_in_its_head() -> None:

@@ -1,1 +1,1 @@
-"""What a sink lacks of the log: found, named and brought back."""
+"""For applications: add up the tallies of sinks, and compare them with a ledger."""

@@ -16,8 +16,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from standfast import clients
+from standfast.common.servers import questions
 from standfast.errors import UserError
-from standfast.servers import questions
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

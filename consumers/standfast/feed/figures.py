@@ -13,8 +13,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from standfast.common.metrics.text import Sample, sample, text, write
 from standfast.feed.feed import Feed
-from standfast.metrics.text import Sample, sample, text, write
 
 if TYPE_CHECKING:
     from standfast.spool.state import SpoolState

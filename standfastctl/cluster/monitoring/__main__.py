@@ -11,7 +11,7 @@ from standfastctl.cluster.monitoring.dashboards import dashboards
 from standfastctl.cluster.monitoring.rules import alarms
 from standfastctl.paths import HOME
 
-CATALOGUE = HOME / "consumers/standfast/metrics/catalogue.toml"
+CATALOGUE = HOME / "consumers/standfast/common/metrics/catalogue.toml"
 RUNBOOK = """\
 # Runbook
 

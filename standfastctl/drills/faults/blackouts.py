@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
 
-from standfast.kraft.controllers import Controllers
+from standfast.common.kraft.controllers import Controllers
 from standfastctl import connect
 from standfastctl.cluster.files.layout import DATA, UNITS
 from standfastctl.drills import hosts

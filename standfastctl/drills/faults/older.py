@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from standfast.probe.stamps import EVERY
-from standfast.servers import questions
+from standfast.common.servers import questions
+from standfast.host.probe.stamps import EVERY
 from standfastctl.cluster.files.layout import CONTROLLER, DATA, KAFKA, ZOOKEEPER
 from standfastctl.drills.fab import but_for_letters, fab
 from standfastctl.drills.faults.machines import back

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts
 from standfastctl.drills.wait import LONG, NotYet, wait_until

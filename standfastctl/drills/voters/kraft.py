@@ -6,8 +6,8 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from standfast.kraft import notes
-from standfast.kraft.controllers import Controllers, describe
+from standfast.common.kraft import notes
+from standfast.common.kraft.controllers import Controllers, describe
 from standfastctl.cluster.files.layout import METADATA
 from standfastctl.cluster.model import CONTROLLER, Cluster
 from standfastctl.drills.digests import digests

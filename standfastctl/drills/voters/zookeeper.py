@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from standfast import clients
-from standfast.servers import questions, registered
+from standfast.common.servers import questions, registered
 from standfastctl import connect
 from standfastctl.cluster.files.layout import STANDFAST
 from standfastctl.cluster.observed.snapshot import LAST_STAND

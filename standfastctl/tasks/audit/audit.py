@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from standfast import clients
-from standfast.audit.together import Audit, together
 from standfast.audit.union import Total, union
+from standfast.collector.audit.together import Audit, together
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges

@@ -7,8 +7,8 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 
-from standfast.audit.together import Audit
-from standfast.metrics.text import Sample, sample, text
+from standfast.collector.audit.together import Audit
+from standfast.common.metrics.text import Sample, sample, text
 from standfastctl import tasks
 from standfastctl.cluster.files.layout import METRICS
 from standfastctl.cluster.model import Cluster

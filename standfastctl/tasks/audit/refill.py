@@ -18,7 +18,7 @@ from rich.console import Console
 from rich.progress import Progress
 from rich.text import Text
 
-from standfast.audit.together import Audit
+from standfast.collector.audit.together import Audit
 from standfast.ranges import Ranges
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster

@@ -18,10 +18,10 @@ from rich.console import Console
 from rich.progress import Progress
 from rich.text import Text
 
-from standfast.audit.audit import MARGIN, TRANSACTION, Topic, opened
-from standfast.audit.together import Opened
+from standfast.collector.audit.audit import MARGIN, TRANSACTION, Topic, opened
+from standfast.collector.audit.together import Opened
+from standfast.common.servers.topic_log import ANSWER, SILENCE, following
 from standfast.errors import UserError
-from standfast.servers.topic_log import ANSWER, SILENCE, following
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import RemoteError, ending
@@ -30,7 +30,7 @@ from standfastctl.tasks.audit.into import AGAIN, REPLAYED_HEADER, Into, IntoFile
 from standfastctl.tasks.audit.screen import clock, transaction
 
 if TYPE_CHECKING:
-    from standfast.servers.topic_log import TopicLog
+    from standfast.common.servers.topic_log import TopicLog
 
 ENDS = 60.0  # seconds for the brokers to say where each partition begins and ends
 BATCH = 1000  # records that are held at a time

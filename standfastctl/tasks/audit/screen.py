@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from standfast.audit.together import Audit, Opened, Partition
+from standfast.collector.audit.together import Audit, Opened, Partition
 from standfast.ranges import Ranges
 from standfastctl import connect, resume
 from standfastctl.cluster.model import Cluster

@@ -11,13 +11,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from standfast.audit.account import Account, account
-from standfast.audit.together import Audit
 from standfast.audit.union import FeedTotal, Total
+from standfast.collector.audit.account import Account, account
+from standfast.collector.audit.together import Audit
+from standfast.common.servers.topic_log import EARLIEST, LATEST, Stretch, watermarks
 from standfast.errors import Failure, UserError
 from standfast.ranges import Gather, Ranges
 from standfast.records import record_of
-from standfast.servers.topic_log import EARLIEST, LATEST, Stretch, watermarks
 from standfast.spool import openings
 from standfast.spool.state import SpoolState
 from standfastctl import connect

@@ -13,12 +13,12 @@ from typing import Any
 
 from rich.console import Console
 
-from standfast.kraft import records
-from standfast.kraft.controllers import Controllers
-from standfast.kraft.summary import Summary
-from standfast.on_disk.format import FEATURES
-from standfast.on_disk.metadata_log import FOLDER, new_epoch
-from standfast.on_disk.seed import SEED
+from standfast.common.kraft import records
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.kraft.summary import Summary
+from standfast.host.on_disk.format import FEATURES
+from standfast.host.on_disk.metadata_log import FOLDER, new_epoch
+from standfast.host.on_disk.seed import SEED
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import CONTROLLER, DATA, KAFKA, META, METADATA, SETS
 from standfastctl.cluster.model import Cluster

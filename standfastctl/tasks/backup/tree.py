@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
 from standfast import clients
-from standfast.servers import registered
+from standfast.common.servers import registered
 from standfastctl.cluster.recovery.tree import MOMENTS
 from standfastctl.errors import CommandError, RemoteError
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from standfast.kraft.controllers import Controllers
-from standfast.quorum.migrating import MIGRATION, ruler
+from standfast.common.kraft.controllers import Controllers
+from standfast.host.quorum.migrating import MIGRATION, ruler
 from standfast.supervision import turns
 from standfastctl import connect, tasks
 from standfastctl.archives.artifacts import MIGRATES

@@ -8,11 +8,11 @@ from __future__ import annotations
 import json
 from collections import Counter
 
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.kraft.summary import Summary
+from standfast.common.servers.ask_kafka import committed_offsets, words
 from standfast.deadlines import stretched
-from standfast.kraft.controllers import Controllers
-from standfast.kraft.summary import Summary
-from standfast.quorum.migrating import Ruler, ruler
-from standfast.servers.ask_kafka import committed_offsets, words
+from standfast.host.quorum.migrating import Ruler, ruler
 from standfast.supervision import turns
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import BEFORE

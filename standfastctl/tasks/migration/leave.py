@@ -7,11 +7,11 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from standfast.on_disk.aside import STAMP
-from standfast.quorum.migrating import CONTROLLER as CLAIM
-from standfast.quorum.migrating import MIGRATION, ruler
-from standfast.quorum.registry import EPOCH
-from standfast.servers import registered
+from standfast.common.servers import registered
+from standfast.host.on_disk.aside import STAMP
+from standfast.host.quorum.migrating import CONTROLLER as CLAIM
+from standfast.host.quorum.migrating import MIGRATION, ruler
+from standfast.host.quorum.registry import EPOCH
 from standfast.supervision import some
 from standfastctl import connect, tasks
 from standfastctl.cluster.files import layout

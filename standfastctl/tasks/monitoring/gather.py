@@ -7,9 +7,9 @@ import time
 from dataclasses import replace
 
 from standfast import textfile
-from standfast.metrics.text import parsed
-from standfast.page.sight import Config, Sight
-from standfast.timeline.events import event
+from standfast.common.metrics.text import parsed
+from standfast.host.page.sight import Config, Sight
+from standfast.host.timeline.events import event
 from standfastctl import connect
 from standfastctl.cluster.files import render
 from standfastctl.cluster.files.layout import PAGE, RUN, STANDFAST

@@ -7,8 +7,8 @@ from functools import partial
 from pathlib import Path
 
 from standfast.errors import Failure
-from standfast.page import draw
-from standfast.page.serve import Server
+from standfast.host.page import draw
+from standfast.host.page.serve import Server
 from standfastctl import connect
 from standfastctl.cluster.files.entrances import LOOPBACK
 from standfastctl.cluster.model import Cluster, Monitor

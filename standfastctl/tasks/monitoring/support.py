@@ -13,9 +13,9 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-from standfast.page import draw
-from standfast.page.sight import Sight
-from standfast.timeline.events import merged
+from standfast.host.page import draw
+from standfast.host.page.sight import Sight
+from standfast.host.timeline.events import merged
 from standfastctl import connect
 from standfastctl.cluster.files.layout import ALERTS, GUARDED, ROLLS, SETS
 from standfastctl.cluster.files.templating import as_yaml

@@ -13,7 +13,7 @@ from dataclasses import asdict
 
 from rich.text import Text
 
-from standfast.timeline.events import Event, merged
+from standfast.host.timeline.events import Event, merged
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.monitoring import gather

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from standfast.servers.grants import Grant
-from standfast.servers.quotas import Quota
-from standfast.topics import plan, repair, surplus
+from standfast.common.servers.grants import Grant
+from standfast.common.servers.quotas import Quota
+from standfast.host.topics import plan, repair, surplus
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.observed.seen import TopicsSeen
 

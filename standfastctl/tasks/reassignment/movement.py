@@ -15,8 +15,8 @@ from contextlib import suppress
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
-from standfast.servers import reassignments
-from standfast.servers.reassignments import Disk, Place
+from standfast.common.servers import reassignments
+from standfast.common.servers.reassignments import Disk, Place
 from standfast.supervision import turns
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster, Host

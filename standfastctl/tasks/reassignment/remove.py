@@ -6,8 +6,8 @@ import os
 from contextlib import suppress
 from dataclasses import replace
 
-from standfast.kraft.controllers import Controllers
-from standfast.salvage import store
+from standfast.common.kraft.controllers import Controllers
+from standfast.host.salvage import store
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster import modes
 from standfastctl.cluster.files.layout import DATA, FIREWALL, KAFKA, PROGRAMS, ROLLS, SETS, STATE

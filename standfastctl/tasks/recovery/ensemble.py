@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from typing import NoReturn
 
-from standfast.ensemble.ensemble import Places
-from standfast.servers import questions
-from standfast.servers.voters import BY_METADATA
+from standfast.common.servers import questions
+from standfast.common.servers.voters import BY_METADATA
+from standfast.host.ensemble.ensemble import Places
 from standfast.supervision import turns
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Host, Voter

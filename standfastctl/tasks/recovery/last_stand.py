@@ -15,8 +15,8 @@ from contextlib import closing
 from rich.console import Console
 from rich.text import Text
 
-from standfast.quorum import connect as quorums
-from standfast.servers import questions
+from standfast.common.servers import questions
+from standfast.host.quorum import connect as quorums
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Narrowed

@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from standfast.ensemble import controller
-from standfast.kraft.controllers import Controllers
-from standfast.servers import questions, registered
-from standfast.servers.deregister import deregister_at
+from standfast.common.kraft.controllers import Controllers
+from standfast.common.servers import questions, registered
+from standfast.common.servers.deregister import deregister_at
+from standfast.host.ensemble import controller
 from standfastctl.cluster.model import Cluster
 
 ANSWER = 3.0  # seconds for the quorum to answer

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from rich.console import Console
 
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.recovery.ensemble import Refused, Sight, following, record_of, rejoin

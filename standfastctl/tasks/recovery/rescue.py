@@ -14,10 +14,10 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
+from standfast.common.servers.ask_kafka import committed_offsets
 from standfast.deadlines import answering
-from standfast.quorum import connect as quorums
-from standfast.quorum.interface import Quorum, Seen, Unknown
-from standfast.servers.ask_kafka import committed_offsets
+from standfast.host.quorum import connect as quorums
+from standfast.host.quorum.interface import Quorum, Seen, Unknown
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster, Phase
 from standfastctl.cluster.observed.snapshot import registry

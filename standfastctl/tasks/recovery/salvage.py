@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from rich.console import Console
 from rich.table import Table
 
-from standfast.salvage.command import ALL
+from standfast.host.salvage.command import ALL
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import tool

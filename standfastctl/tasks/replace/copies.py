@@ -6,7 +6,7 @@ import time
 
 from rich.console import Console
 
-from standfast.servers import reassignments
+from standfast.common.servers import reassignments
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.snapshot import topics

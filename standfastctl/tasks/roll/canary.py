@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 
 from standfast.deadlines import stretched
-from standfast.probe.canary import PATIENCE, SETTINGS
+from standfast.host.probe.canary import PATIENCE, SETTINGS
 from standfastctl import connect
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster

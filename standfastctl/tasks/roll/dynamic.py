@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from standfast.common.servers.ask_kafka import words
 from standfast.deadlines import CONNECT, answering, stretched
-from standfast.servers.ask_kafka import words
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import TopicsSeen

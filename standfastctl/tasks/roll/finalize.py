@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from standfast.kraft.controllers import Controllers
-from standfast.on_disk.format import FEATURES
+from standfast.common.kraft.controllers import Controllers
+from standfast.host.on_disk.format import FEATURES
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.plan.metadata_version import FEATURE, FINAL, behind, finalized, pending

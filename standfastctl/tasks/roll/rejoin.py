@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.roll.dynamic import elect
 

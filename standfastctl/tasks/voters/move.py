@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from rich.console import Console
 
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster, Host, Voter

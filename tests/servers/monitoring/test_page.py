@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from standfast.page import draw
-from standfast.page.serve import Server
+from standfast.host.page import draw
+from standfast.host.page.serve import Server
 from standfastctl.connect import ROOT
 from standfastctl.drills.wait import LONG, wait_until
 from tests.servers.monitoring.browser import Browser, chromium

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from standfast import textfile
-from standfast.metrics.text import CATALOGUE, Sample, parsed, sample, text
+from standfast.common.metrics.text import CATALOGUE, Sample, parsed, sample, text
 from standfastctl import connect
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.files.templating import as_yaml

@@ -12,8 +12,8 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 
 from standfast import clients
-from standfast.servers import questions
-from standfast.topics import command as topics
+from standfast.common.servers import questions
+from standfast.host.topics import command as topics
 from standfastctl import connect
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Application, Cluster, Security

@@ -12,9 +12,9 @@ from confluent_kafka.admin import NewTopic
 from kazoo.security import OPEN_ACL_UNSAFE
 
 from standfast import clients
-from standfast.collect import strangers
-from standfast.collect.topic_ids import topic_id
-from standfast.servers import questions, reassignments
+from standfast.collector.collect import strangers
+from standfast.collector.collect.topic_ids import topic_id
+from standfast.common.servers import questions, reassignments
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.security import identities

@@ -17,9 +17,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
-from standfast.probe import cluster_seen, topic_faults
-from standfast.probe.cluster_alarms import Seen, States
-from standfast.servers import local, questions
+from standfast.common.servers import local, questions
+from standfast.host.probe import cluster_seen, topic_faults
+from standfast.host.probe.cluster_alarms import Seen, States
 from standfastctl import connect
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.files.render import file_sets

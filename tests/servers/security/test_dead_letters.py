@@ -3,12 +3,12 @@
 from contextlib import closing
 
 from standfast import clients
-from standfast.audit.revive import letters, revive
-from standfast.collect.config import Config, SinkConfig
-from standfast.collect.dead_letters import DeadLetters
+from standfast.collector.audit.revive import letters, revive
+from standfast.collector.collect.config import Config, SinkConfig
+from standfast.collector.collect.dead_letters import DeadLetters
 from standfastctl.drills.wait import wait_until
 from tests.servers.security.conftest import PATIENCE
-from tests.unit.standfast.sinks.sinks_base import record
+from tests.unit.standfast.collector.sinks.sinks_base import record
 
 
 def test_a_record_that_the_log_has_no_more_comes_from_the_dead_letter_topic(

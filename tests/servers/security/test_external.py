@@ -13,8 +13,8 @@ from dataclasses import replace
 import pytest
 
 from standfast import clients
-from standfast.probe import certificates
-from standfast.servers.local import Server
+from standfast.common.servers.local import Server
+from standfast.host.probe import certificates
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.renewal import overview
 from standfastctl.cluster.renewal.certificates import alt_names, loaded

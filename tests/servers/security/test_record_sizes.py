@@ -21,7 +21,7 @@ from confluent_kafka.admin import (
 )
 
 from standfast import clients
-from standfast.collect.dead_letters import DeadLetters
+from standfast.collector.collect.dead_letters import DeadLetters
 from standfast.feed import Feed, RecordRefused, sender
 from standfast.feed.ledger import read_ledger
 from standfast.feed.outgoing import Outgoing
@@ -34,7 +34,7 @@ from standfastctl.connect import authority
 from standfastctl.drills.wait import wait_until
 from standfastctl.tasks.audit.into import IntoTopic
 from tests.servers.security.conftest import PATIENCE
-from tests.unit.standfast.sinks.sinks_base import record
+from tests.unit.standfast.collector.sinks.sinks_base import record
 
 SMALL, LARGE = 65_536, 2_097_152
 

@@ -15,9 +15,9 @@ import pytest
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
-from standfast.probe import certificates
-from standfast.servers import ask, ask_kafka, deregister
-from standfast.servers.local import Server
+from standfast.common.servers import ask, ask_kafka, deregister
+from standfast.common.servers.local import Server
+from standfast.host.probe import certificates
 from standfastctl import connect
 from standfastctl.cluster.files.layout import SETS
 from standfastctl.cluster.model import UNITS, Cluster, Security

@@ -8,10 +8,10 @@ from dataclasses import astuple, replace
 
 import pytest
 
-from standfast.gate import broker
-from standfast.on_disk import small_files
-from standfast.servers import quotas
-from standfast.servers.grants import enforced
+from standfast.common.servers import quotas
+from standfast.common.servers.grants import enforced
+from standfast.host.gate import broker
+from standfast.host.on_disk import small_files
 from standfastctl.cluster.recovery.access import with_access
 from standfastctl.cluster.security import identities
 from standfastctl.cluster.security.grants import grants

@@ -4,7 +4,7 @@ import pytest
 from confluent_kafka import KafkaError
 
 from standfast import clients
-from standfast.servers import passwords
+from standfast.common.servers import passwords
 from standfast.supervision import turns
 from standfastctl import connect
 from standfastctl.drills.wait import wait_until

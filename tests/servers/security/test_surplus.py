@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from standfast import clients
-from standfast.servers import grants
+from standfast.common.servers import grants
 from standfastctl import connect
 from standfastctl.cluster.model import Application
 from standfastctl.drills.wait import wait_until

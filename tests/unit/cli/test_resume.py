@@ -8,7 +8,7 @@ from unittest.mock import MagicMock
 import pytest
 from invoke import Context
 
-from standfast.audit.together import together
+from standfast.collector.audit.together import together
 from standfastctl import connect, resume, tasks
 from standfastctl.cli import arguments
 from standfastctl.commands import COMMANDS
@@ -21,7 +21,7 @@ from standfastctl.tasks.replace.replace import Replacement
 from standfastctl.tasks.roll.roll import Roll, Stopped
 from tests.unit import migration_base
 from tests.unit.snapshots_base import seen
-from tests.unit.standfast.audit.test_audit import answer
+from tests.unit.standfast.collector.audit.test_audit import answer
 from tests.unit.tasks.replace.test_replace import looks
 from tests.unit.verify_base import lab
 

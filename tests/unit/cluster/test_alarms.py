@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from standfast.probe.cluster_alarms import STATES, State
+from standfast.host.probe.cluster_alarms import STATES, State
 from standfastctl.cluster.monitoring.rules import alarms
 from standfastctl.paths import HOME
 

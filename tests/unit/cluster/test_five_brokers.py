@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from standfast.probe.cluster_alarms import Seen, away
-from standfast.servers import local
+from standfast.common.servers import local
+from standfast.host.probe.cluster_alarms import Seen, away
 from standfastctl.cluster.files.difference import SERVER, properties
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.health import machines as health

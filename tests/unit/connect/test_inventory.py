@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from standfast.servers import questions
+from standfast.common.servers import questions
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import inventory, ssh

@@ -5,10 +5,10 @@ from argparse import Namespace
 import pytest
 
 from standfast import supervision
-from standfast.audit import audit as audit_command
-from standfast.audit import refill_command
+from standfast.collector.audit import audit as audit_command
+from standfast.collector.audit import refill_command
+from standfast.common.servers import questions
 from standfast.errors import Failure
-from standfast.servers import questions
 from standfastctl import connect
 from standfastctl.errors import RemoteError
 from standfastctl.tasks.audit import audit

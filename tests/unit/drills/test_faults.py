@@ -11,7 +11,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from standfast import clients
-from standfast.on_disk import zookeeper
+from standfast.host.on_disk import zookeeper
 from standfast.records import headers_of
 from standfastctl import connect
 from standfastctl.drills.faults import KINDS, NOT_HERE, counted, cuts, damage, mistakes
@@ -20,7 +20,7 @@ from standfastctl.drills.judge import ladder
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.seen import java_hash
 from tests.unit.kafka_base import Kafka
-from tests.unit.standfast.on_disk.test_zookeeper import HEAD, ZEROS, snapshot, transaction
+from tests.unit.standfast.host.on_disk.test_zookeeper import HEAD, ZEROS, snapshot, transaction
 from tests.unit.verify_base import lab
 
 

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 from standfast.__main__ import main as standfast
+from standfast.common.servers import ask as servers
 from standfast.deadlines import Deadline
-from standfast.servers import ask as servers
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import Answer, snapshot

@@ -102,11 +102,15 @@ def _stream(kept):
     consumer.assign([TopicPartition("trades", n, 0) for n in known.topics["trades"].partitions])
     records = [record_of(message, "id") for message in consumer.consume(3, 20)]
     consumer.close()
-    sinks = _module("standfast.sinks.sqlite", "standfast.sqlitesink")
+    sinks = _module(
+        "standfast.collector.sinks.sqlite", "standfast.sinks.sqlite", "standfast.sqlitesink"
+    )
     sink = sinks.SqliteSink(Path("sink.db"), "collector", "kafka1")
     sink.open()
     sink.write(records)
-    tally = _module("standfast.audit.tally", "standfast.tally").tally(sink)
+    tally = _module(
+        "standfast.collector.audit.tally", "standfast.audit.tally", "standfast.tally"
+    ).tally(sink)
     sink.close()
     (kept / "tally.json").write_text(json.dumps(tally))
     (kept / "sink.sql").write_text("\n".join(sqlite3.connect("sink.db").iterdump()))
@@ -166,11 +170,10 @@ def _spool(kept):
 
 def _kraft_backup(kept):
     """A backup of KRaft's metadata, which has the topic of NODES."""
-    from standfast.kraft.summary import Summary
     from standfastctl.tasks.backup import archive
     from tests.unit.records_base import VERSION, config, partition, topic
 
-    summary = Summary()
+    summary = _module("standfast.common.kraft.summary", "standfast.kraft.summary").Summary()
     for one in (VERSION, topic(), partition(2, 1), config("retention.ms", "5")):
         summary.apply(one)
     backup = archive.Backup({"name": "lab", "at": 1.0}, summary.content(), {}, {}, "kraft")

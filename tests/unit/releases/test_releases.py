@@ -20,17 +20,17 @@ from cryptography import x509
 
 from standfast import union
 from standfast.__main__ import main
-from standfast.audit.tally import tally
-from standfast.collect import config
+from standfast.collector.audit.tally import tally
+from standfast.collector.collect import config
+from standfast.collector.sinks.sqlite import SqliteSink
+from standfast.common.servers import local
 from standfast.feed import Feed, sender
+from standfast.host.topics import plan
 from standfast.ledger import acknowledgements, pauses, read_ledger
 from standfast.ranges import Ranges
 from standfast.records import record_of
-from standfast.servers import local
-from standfast.sinks.sqlite import SqliteSink
 from standfast.spool.state import SpoolState, read_state
 from standfast.supervision import Stop
-from standfast.topics import plan
 from standfastctl import commands, old_names
 from standfastctl.cli import arguments
 from standfastctl.cluster.files.layout import MIGRATING

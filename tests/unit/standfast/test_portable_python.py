@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from standfast.alert.send import scratch
-from standfast.probe.decide import Process
-from standfast.probe.process import end, start_of
+from standfast.host.alert.send import scratch
+from standfast.host.probe.decide import Process
+from standfast.host.probe.process import end, start_of
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from standfast import __main__
-from standfast.gate import voter
+from standfast.host.gate import voter
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.inventory.load import load

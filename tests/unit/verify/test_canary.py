@@ -7,8 +7,8 @@ import struct
 import pytest
 
 from standfast import clients
-from standfast.protocol.requests import Request
-from standfast.servers import questions
+from standfast.common.protocol.requests import Request
+from standfast.common.servers import questions
 from standfastctl import connect
 from standfastctl.verify.canary import CODECS, Flight, _send, landed
 from tests.unit.kafka_base import Kafka

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import astuple, replace
 
-from standfast.servers.grants import Grant
-from standfast.topics import rights
-from standfast.topics.plan import Desired
+from standfast.common.servers.grants import Grant
+from standfast.host.topics import rights
+from standfast.host.topics.plan import Desired
 from standfastctl.cluster.model import Application, Security
 from standfastctl.cluster.security.grants import grants
 from standfastctl.verify.enforced import findings

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from standfast.topics import plan
+from standfast.host.topics import plan
 from standfastctl.cluster.files.entrances import admitted, in_rules
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.security.identities import CLUSTER, SERVERS, of_machine

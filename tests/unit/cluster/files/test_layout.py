@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from standfast.on_disk import layout as on_hosts
-from standfast.on_disk import stamp
-from standfast.salvage import store
+from standfast.host.on_disk import layout as on_hosts
+from standfast.host.on_disk import stamp
+from standfast.host.salvage import store
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.model import CONTROLLER_IDS, Security
 from standfastctl.cluster.settings.values import producer_settings

@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from standfast import textfile
-from standfast.alert import alert
-from standfast.collect import config
-from standfast.guardian import guardian
-from standfast.servers import local
-from standfast.topics import plan
+from standfast.collector.collect import config
+from standfast.common.servers import local
+from standfast.host.alert import alert
+from standfast.host.guardian import guardian
+from standfast.host.topics import plan
 from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.inventory.load import load

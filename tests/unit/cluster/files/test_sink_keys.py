@@ -2,12 +2,12 @@
 
 import pytest
 
-from standfast.collect.config import load
+from standfast.collector.collect.config import load
 from standfast.records import unfit
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.settings import record_size
 from tests.unit.inventory_base import loaded, problems
-from tests.unit.standfast.sinks.sinks_base import record
+from tests.unit.standfast.collector.sinks.sinks_base import record
 from tests.unit.verify_base import ARTIFACTS
 
 

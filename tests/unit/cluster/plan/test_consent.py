@@ -7,8 +7,8 @@ import pytest
 from pyinfra.api.exceptions import DeployError
 
 from roles.consent import require
-from standfast.servers.grants import Grant
-from standfast.topics import plan as topics
+from standfast.common.servers.grants import Grant
+from standfast.host.topics import plan as topics
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Firewall
 from standfastctl.cluster.observed.seen import TopicSeen, TopicsSeen

@@ -8,9 +8,9 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from standfast.kraft.image import Image
-from standfast.kraft.records import Record, decode
-from standfast.on_disk.format import FEATURES, METADATA_VERSION
+from standfast.common.kraft.image import Image
+from standfast.common.kraft.records import Record, decode
+from standfast.host.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Controller

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from standfast.servers.quotas import Quota
-from standfast.topics import plan as topicplan
+from standfast.common.servers.quotas import Quota
+from standfast.host.topics import plan as topicplan
 from standfastctl import resume
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Security

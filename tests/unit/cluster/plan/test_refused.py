@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from standfast.topics import plan
+from standfast.host.topics import plan
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import FileSeen, MachineSeen

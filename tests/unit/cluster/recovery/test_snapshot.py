@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from standfast.kraft import records
-from standfast.kraft.image import Image
+from standfast.common.kraft import records
+from standfast.common.kraft.image import Image
 from standfastctl.cluster.recovery.partitions import Copy
 from standfastctl.cluster.recovery.rebuild import KEPT
 from standfastctl.cluster.recovery.snapshot import restored

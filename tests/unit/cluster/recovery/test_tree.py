@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from standfast.topics.plan import assignment
+from standfast.host.topics.plan import assignment
 from standfastctl.cluster.recovery.partitions import Copy
 from standfastctl.cluster.recovery.rebuild import KEPT, OWN
 from standfastctl.cluster.recovery.tree import CLUSTER, Tree, restored

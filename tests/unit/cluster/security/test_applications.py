@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from standfast.probe import topic_faults
-from standfast.probe.cluster_alarms import Seen, States
-from standfast.servers import local
-from standfast.topics import plan, repair
+from standfast.common.servers import local
+from standfast.host.probe import topic_faults
+from standfast.host.probe.cluster_alarms import Seen, States
+from standfast.host.topics import plan, repair
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.health.created import REPAIR, weak
 from standfastctl.cluster.model import Application, Cluster

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from standfast.probe.cluster_alarms import Seen, States
-from standfast.probe.topic_faults import outgrown
-from standfast.servers import local
+from standfast.common.servers import local
+from standfast.host.probe.cluster_alarms import Seen, States
+from standfast.host.probe.topic_faults import outgrown
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.settings.values import demand, topic_values
 from tests.unit.inventory_base import loaded, problems

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import pytest
 
-from standfast.alert import relay as relay_alarms
-from standfast.probe import asker, cluster_alarms
-from standfast.probe.cluster_alarms import STATES, Seen
-from standfast.servers.questions import Partition
+from standfast.common.servers.questions import Partition
+from standfast.host.alert import relay as relay_alarms
+from standfast.host.probe import asker, cluster_alarms
+from standfast.host.probe.cluster_alarms import STATES, Seen
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health import relay
 from standfastctl.cluster.observed.seen import Snapshot

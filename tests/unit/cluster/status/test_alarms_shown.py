@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from standfast.alert.decide import Book, Line
+from standfast.host.alert.decide import Book, Line
 from standfastctl.cluster.observed.seen import AlarmSeen
 from standfastctl.cluster.observed.snapshot import machine, snapshot
 from standfastctl.cluster.status.explain import Cause

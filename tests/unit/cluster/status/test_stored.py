@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from standfast.collect.collector import Collector
-from standfast.collect.figures import Figures
+from standfast.collector.collect.collector import Collector
+from standfast.collector.collect.figures import Figures
 from tests.unit import snapshots_base as captured
 from tests.unit.snapshots_base import LAB, changed, restarted, unit
 

@@ -9,8 +9,8 @@ import sys
 import pytest
 
 from standfast import clients
+from standfast.common.servers import questions
 from standfast.feed import Feed, cut_off
-from standfast.servers import questions
 from tests.unit.kafka_base import Kafka
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from standfast.audit.together import together
+from standfast.collector.audit.together import together
 from standfast.ranges import Ranges
 from standfastctl import connect, tasks
 from standfastctl.tasks import lock
 from standfastctl.tasks.audit import audit, refill
-from tests.unit.standfast.audit.test_audit import answer
+from tests.unit.standfast.collector.audit.test_audit import answer
 from tests.unit.verify_base import lab
 
 GOOD = 'standfast_audit_good{collector="archive"} 1.0'

@@ -15,11 +15,11 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
 
 from standfast import clients
-from standfast.audit.audit import MARGIN
+from standfast.collector.audit.audit import MARGIN
+from standfast.common.servers import questions, topic_log
+from standfast.common.servers.topic_log import TopicLog
 from standfast.errors import Failure, UserError
 from standfast.feed import sender
-from standfast.servers import questions, topic_log
-from standfast.servers.topic_log import TopicLog
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.audit import audit as auditing

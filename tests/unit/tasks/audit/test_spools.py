@@ -10,10 +10,10 @@ import pytest
 from rich.console import Console
 
 from standfast import clients
-from standfast.audit import audit as on_host
-from standfast.audit.account import account
-from standfast.audit.tally import tally
-from standfast.audit.together import Audit, Partition
+from standfast.collector.audit import audit as on_host
+from standfast.collector.audit.account import account
+from standfast.collector.audit.tally import tally
+from standfast.collector.audit.together import Audit, Partition
 from standfast.errors import UserError
 from standfast.ranges import Ranges
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
@@ -21,7 +21,7 @@ from standfastctl import connect, tasks
 from standfastctl.queries import producers
 from standfastctl.tasks.audit import as_json, audit, noted, screen, spools
 from tests.unit.spools_base import answer, state
-from tests.unit.standfast.audit.test_missed import bring, broker, config, kafka  # noqa: F401
+from tests.unit.standfast.collector.audit.test_missed import bring, broker, config, kafka  # noqa: F401
 from tests.unit.verify_base import lab
 
 NUMBERS = itertools.count()

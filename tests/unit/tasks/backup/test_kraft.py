@@ -17,9 +17,9 @@ import pytest
 from rich.console import Console
 
 from standfast.__main__ import main as standfast
-from standfast.kraft import records
-from standfast.on_disk import copies, formatted, metadata_log, seed
-from standfast.on_disk.metadata_log import FOLDER
+from standfast.common.kraft import records
+from standfast.host.on_disk import copies, formatted, metadata_log, seed
+from standfast.host.on_disk.metadata_log import FOLDER
 from standfastctl import connect
 from standfastctl.cluster.files.layout import DATA, METADATA
 from standfastctl.tasks.backup import archive, kraft, restore, restore_checks

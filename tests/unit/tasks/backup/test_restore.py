@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from standfast.gate import whose
+from standfast.host.gate import whose
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.recovery.tree import CLUSTER

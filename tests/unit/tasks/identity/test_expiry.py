@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from roles import identity as role
 from standfast import clients
 from standfast.feed import Feed, expiry
-from standfast.probe import certificates
+from standfast.host.probe import certificates
 from standfastctl.cluster.model import Security
 from standfastctl.cluster.renewal import overview
 from standfastctl.cluster.renewal.certificates import PEM

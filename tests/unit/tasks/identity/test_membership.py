@@ -10,7 +10,7 @@ import pytest
 
 from roles import identity as role
 from standfast import clients
-from standfast.probe.certificates import ends
+from standfast.host.probe.certificates import ends
 from standfastctl.cluster.model import Securing, Security, Stage
 from standfastctl.cluster.renewal import folder as folders
 from standfastctl.cluster.renewal import membership, overview

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from kazoo.exceptions import KazooException
 
-from standfast.on_disk import seed
+from standfast.host.on_disk import seed
 from standfastctl import tasks
 from standfastctl.cluster.files import layout
 from standfastctl.cluster.model import CONTROLLER

@@ -10,7 +10,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from standfast.kraft.summary import Summary
+from standfast.common.kraft.summary import Summary
 from standfastctl import tasks
 from standfastctl.cluster.migration import phases
 from standfastctl.errors import RefusedError, RemoteError, Unreachable

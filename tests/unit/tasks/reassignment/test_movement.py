@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from standfast.servers.reassignments import Disk, Place, Reassignment
+from standfast.common.servers.reassignments import Disk, Place, Reassignment
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Partition, Snapshot, TopicsSeen
 from standfastctl.cluster.reassignment import steps

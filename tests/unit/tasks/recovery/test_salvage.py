@@ -8,8 +8,8 @@ from contextlib import nullcontext, redirect_stdout
 import pytest
 
 from standfast.__main__ import main
-from standfast.on_disk.segments import segments
-from standfast.salvage import command, store
+from standfast.host.on_disk.segments import segments
+from standfast.host.salvage import command, store
 from standfastctl import connect, resume
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.status.verdict import verdict

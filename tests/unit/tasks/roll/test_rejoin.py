@@ -1,6 +1,6 @@
 """A restarted broker gets its leaderships back once it is in sync, and not before."""
 
-from standfast.servers.questions import Partition
+from standfast.common.servers.questions import Partition
 from standfastctl.tasks.roll import rejoin
 from tests.unit.snapshots_base import LAB
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from standfast.probe.decide import PATIENCE
+from standfast.host.probe.decide import PATIENCE
 from standfastctl import connect
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.observed.seen import GroupSeen, Snapshot

@@ -1,0 +1,1 @@
+"""The collector: reads topics into sinks, and audits and refills them."""

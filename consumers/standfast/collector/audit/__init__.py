@@ -1,0 +1,1 @@
+"""What a sink lacks of the log: found, named and brought back."""

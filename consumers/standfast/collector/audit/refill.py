@@ -1,0 +1,220 @@
+"""Bring records from the log into a sink.
+
+Each batch is one transaction, and what the sink holds already is left out: a second run resumes.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from standfast.collector.collect.config import Config, reader
+from standfast.collector.collect.dead_letters import NotSent
+from standfast.collector.collect.keeping import Keeper
+from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.sinks.base import Refused, TooSlow, Unavailable
+from standfast.common.servers.topic_log import ANSWER, Stretch
+from standfast.errors import Failure
+from standfast.ranges import Gather, Ranges
+from standfast.records import Record, record_of, unfit
+
+if TYPE_CHECKING:
+    from confluent_kafka import Consumer
+
+    from standfast.collector.sinks.base import Sink
+    from standfast.collector.sinks.judging import Written
+
+
+BATCH = 5000  # records in one transaction
+NEAR = 2000  # offsets between two ranges that are read through rather than jumped over
+TRIES, PAUSE = 10, 1.0  # at a sink that is away: how often, seconds between
+
+Wanted = Mapping[str, Mapping[int, Ranges]]  # by topic, by partition
+Letters = list[tuple[Record, str]]  # each record with the reason for which it is rejected
+
+
+@dataclass
+class Done:
+    """Counts of records; `gone` and `unfit` by partition ("trades/0")."""
+
+    stored: int = 0
+    seen: int = 0
+    gone: dict[str, Ranges] = field(default_factory=dict)
+    unfit: dict[str, Gather] = field(default_factory=dict)
+
+
+def refill(config: Config, wanted: Wanted, rate: float = 0.0, conflicts: bool = False) -> Done:
+    """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away.
+
+    With `conflicts`, a record whose offset holds another content is stored `beside` that.
+    A rejected record becomes a dead letter, as in a collector: else it would stay missing.
+    """
+    keeper = Keeper(config)
+    sink = keeper.sink
+    write = partial(_keep_both, sink) if conflicts else sink.write
+    into = Into(config, sink, rate, write, partial(_bury, keeper))
+    with log_of(config) as consumer, closing(sink):
+        for topic, partitions in wanted.items():
+            its_id = topic_id(config.bootstrap, topic)
+            for number, offsets in partitions.items():
+                if gone := from_log(consumer, into, (its_id, topic, number), offsets):
+                    into.done.gone[f"{topic}/{number}"] = gone
+    return into.done
+
+
+def beside(record: Record) -> Record:
+    """Return the record under its second key. A log gives a lost offset out again only in a new
+    leader epoch, so the epoch in the topic id tells the two records apart.
+    """
+    return replace(record, topic_id=f"{record.topic_id}~{record.epoch}")
+
+
+def _keep_both(sink: Sink, batch: Sequence[Record]) -> Written:
+    written = sink.write(batch)
+    second = sink.write([beside(record) for record in written.conflicts])
+    return replace(second, new=written.new + second.new, seen=written.seen + second.seen)
+
+
+def _bury(keeper: Keeper, letters: Letters) -> None:
+    for attempt in range(TRIES):
+        try:
+            keeper.bury(letters)
+        except (NotSent, Refused, Unavailable) as error:
+            _wait(attempt, "dead letters", error)
+        else:
+            return
+
+
+def _wait(attempt: int, where: str, error: Exception) -> None:
+    if attempt == TRIES - 1:
+        raise Failure(where, f"{error}; run it again, it goes on") from error
+    time.sleep(PAUSE)  # between two attempts, no more than TRIES of them
+
+
+@contextmanager
+def log_of(config: Config) -> Iterator[Consumer]:
+    """Yield a consumer that joins no group. Errors of Kafka in the block become Failure."""
+    from confluent_kafka import KafkaException
+
+    consumer = reader(config)
+    try:
+        yield consumer
+    except KafkaException as error:
+        raise Failure("kafka", f"the log cannot be read: {error.args[0].str()}") from error
+    except Unavailable as error:
+        raise Failure("refill", str(error)) from error
+    finally:
+        consumer.close()
+
+
+class Into:
+    """Takes records to a sink, no faster than `rate`, and counts what becomes of them."""
+
+    def __init__(
+        self, config: Config, sink: Sink, rate: float, write: Callable[[Sequence[Record]], Written],
+        bury: Callable[[Letters], None] | None = None,
+    ) -> None:  # fmt: skip
+        """`rate`: records a second, 0 for no limit. `write` stores a batch, as Sink.write does.
+        `bury` gets the rejected records of a batch.
+        """
+        self.done, self._bury = Done(), bury
+        self._config, self._sink, self._rate, self._write = config, sink, rate, write
+        self._taken, self._began = 0, time.monotonic()
+
+    def take(self, batch: Sequence[Record]) -> None:
+        """Store the batch, and note in `done` the records that are unfit. Raises Failure."""
+        good, rejected = [], []
+        for record in batch:
+            if reason := unfit(record, self._config.max_record_bytes, self._config.format):
+                rejected.append((record, reason))
+            else:
+                good.append(record)
+        if good:
+            rejected += self._store(good)
+        if rejected and self._bury:
+            self._bury(rejected)
+        for record, _ in rejected:
+            place = f"{record.topic}/{record.partition}"
+            self.done.unfit.setdefault(place, Gather()).add(record.offset)
+        self._taken += len(batch)
+        if self._rate:
+            time.sleep(max(0.0, self._began + self._taken / self._rate - time.monotonic()))
+
+    def _store(self, batch: Sequence[Record]) -> Letters:
+        """Store what the sink takes, and return the rest."""
+        for attempt in range(TRIES):
+            try:
+                written = self._write(batch)
+            except (Refused, TooSlow) as error:
+                if len(batch) > 1:
+                    half = len(batch) // 2
+                    return self._store(batch[:half]) + self._store(batch[half:])
+                if isinstance(error, Refused):
+                    if not self._sink.takes(batch[0]):
+                        what = f"takes no record at all: {error}; mend it, and run this again"
+                        raise Failure("sink", what) from error
+                    return [(batch[0], f"refused by the sink: {error}")]
+                _wait(attempt, "sink", error)
+            except Unavailable as error:
+                _wait(attempt, "sink", error)
+            else:
+                self.done.stored += written.new
+                self.done.seen += written.seen
+                break
+        return []
+
+
+def from_log(
+    consumer: Consumer, into: Into, place: tuple[str, str, int], offsets: Ranges
+) -> Ranges:
+    """Bring these offsets of a partition (topic id, topic, number) into the sink. Returns the
+    offsets that the log does not have.
+    """
+    there = Ranges()
+    for batch in batches(logged(consumer, place, offsets)):
+        into.take(batch)
+        there |= Ranges.of(record.offset for record in batch)
+    return offsets - there
+
+
+def logged(consumer: Consumer, place: tuple[str, str, int], offsets: Ranges) -> Iterator[Record]:
+    """Yield the log's records at these offsets of a partition (topic id, topic, number)."""
+    for stretch in stretches(offsets):
+        yield from (r for r in _records(consumer, place, stretch) if r.offset in offsets)
+
+
+def batches(records: Iterable[Record]) -> Iterator[list[Record]]:
+    """The records in their order, BATCH at a time."""
+    left = iter(records)
+    while batch := list(islice(left, BATCH)):
+        yield batch
+
+
+def stretches(offsets: Ranges) -> list[tuple[int, int]]:
+    """Return (first, last) of each stretch to read in one go. Joins ranges up to NEAR apart."""
+    found: list[tuple[int, int]] = []
+    for first, last in offsets:
+        if found and first - found[-1][1] <= NEAR:
+            found[-1] = found[-1][0], last
+        else:
+            found.append((first, last))
+    return found
+
+
+def _records(
+    consumer: Consumer, place: tuple[str, str, int], stretch: tuple[int, int]
+) -> Iterator[Record]:
+    from confluent_kafka import TopicPartition
+
+    topic_id, topic, number = place
+    marks = consumer.get_watermark_offsets(TopicPartition(topic, number), timeout=ANSWER)
+    first, end = max(stretch[0], marks[0]), min(stretch[1] + 1, marks[1])
+    log = Stretch(consumer, topic, number, first, end)
+    for message in log:
+        yield record_of(message, topic_id)
+    log.whole()

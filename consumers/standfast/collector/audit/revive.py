@@ -1,0 +1,83 @@
+"""Bring a sink's dead letters back into it, once what kept them out is mended.
+
+A record comes from the log if it is still there, else from the dead-letter topic. One transaction
+stores it and deletes its dead letter, so a second run resumes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+from standfast.collector.audit.refill import Done, Into, batches, from_log, log_of
+from standfast.collector.collect.topic_ids import topic_id
+from standfast.common.servers.topic_log import ANSWER, Stretch, partitions
+from standfast.ranges import Ranges
+from standfast.records import Record, record_of, unburied
+
+if TYPE_CHECKING:
+    from confluent_kafka import Consumer
+
+    from standfast.collector.collect.config import Config
+
+Place = tuple[str, str, int]  # topic id, topic, partition
+
+LETTERS = """SELECT topic_id, topic, partition, "offset", whole FROM dead_letters
+    ORDER BY topic_id, topic, partition, "offset" """
+
+
+def letters(config: Config, topic: str = "", least: int = 0) -> dict[Place, Ranges]:
+    """Return the offsets of the sink's dead letters, of `topic` or ("") of all topics. With `least`
+    1, only letters count that are whole in the dead-letter topic.
+    """
+    found: dict[Place, Ranges] = {}
+    with closing(config.open_sink(create=False)) as sink:
+        for topic_id, name, partition, offset, whole in sink.rows(LETTERS):
+            if topic in ("", name) and whole >= least:
+                found.setdefault((topic_id, name, partition), Ranges()).add_next(offset)
+    return found
+
+
+def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
+    """Bring the sink's dead letters back into it, those of one topic or of all, at most `rate`
+    records a second (0: without a limit). Returns what was stored, and what could not be.
+
+    Raises Failure where the brokers or the sink do not answer.
+    """
+    sink = config.open_sink()
+    into = Into(config, sink, rate, sink.revive)
+    with log_of(config) as consumer, closing(sink):
+        ids: dict[str, str] = {}
+        deleted: dict[Place, Ranges] = {}
+        for place, offsets in letters(config, topic).items():
+            its_id, name, _ = place
+            if name in config.topics and name not in ids:
+                ids[name] = topic_id(config.bootstrap, name)
+            there = ids.get(name) == its_id  # else it was made anew, or is no longer read
+            if left := from_log(consumer, into, place, offsets) if there else offsets:
+                deleted[place] = left
+        whole = letters(config, topic, least=1) if deleted else {}
+        if wanted := {p: of & whole[p] for p, of in deleted.items() if p in whole}:
+            for batch in batches(_buried(consumer, config.dead_letter, wanted)):
+                into.take(batch)
+    return into.done
+
+
+def _buried(consumer: Consumer, topic: str, wanted: Mapping[Place, Ranges]) -> Iterator[Record]:
+    """Yield the wanted records from the dead-letter topic, as they were in their own topic. A
+    record that was sent there twice comes twice.
+    """
+    from confluent_kafka import TopicPartition
+
+    for number in partitions(consumer, topic):
+        marks = consumer.get_watermark_offsets(TopicPartition(topic, number), timeout=ANSWER)
+        log = Stretch(consumer, topic, number, *marks)
+        for message in log:
+            record = unburied(record_of(message, ""))
+            if record is None:
+                continue
+            place = record.topic_id, record.topic, record.partition
+            if record.offset in wanted.get(place, Ranges()):
+                yield record
+        log.whole()

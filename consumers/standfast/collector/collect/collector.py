@@ -1,0 +1,328 @@
+"""Read topics into a durable sink: nothing lost, and nothing twice.
+
+Poll a batch; store it in one transaction; only then commit its offsets to Kafka. A crash at
+any instant makes a batch be read again, and the sink leaves out what it holds.
+
+Over 300 lines: the order of polling, storing and committing is to be read in one place.
+"""
+
+from __future__ import annotations
+
+import gc
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from standfast import clients, textfile
+from standfast.collector.collect import strangers
+from standfast.collector.collect.config import Config, load
+from standfast.collector.collect.dead_letters import NotSent
+from standfast.collector.collect.figures import Figures
+from standfast.collector.collect.keeping import Keeper
+from standfast.collector.collect.positions import BACK, BEYOND, JUMP, Positions, moved
+from standfast.collector.collect.standstill import Standstill
+from standfast.collector.collect.topic_ids import TopicIds
+from standfast.collector.sinks.base import Refused, TooSlow, Unavailable
+from standfast.errors import Failure, UserError
+from standfast.records import LARGEST, Place, Record, record_of
+from standfast.supervision import (
+    HOUR,
+    Sparing,
+    Starts,
+    Stop,
+    Watchdog,
+    alarm,
+    notify,
+    over,
+    say,
+)
+
+if TYPE_CHECKING:
+    import argparse
+
+    from confluent_kafka import Consumer, KafkaError, Message, TopicPartition
+
+PAUSE_FIRST, PAUSE_LONGEST = 0.5, 15.0  # seconds between attempts at a sink that is away
+SAY_AGAIN = 30.0
+AWAY_SECONDS = 60.0  # a sink that is away for so long is an alarm
+# A batch that fails its checksum, or cannot be unpacked; the library would go on behind it.
+DAMAGED = ("_BAD_MSG", "_BAD_COMPRESSION", "_NOT_IMPLEMENTED")
+HEALTHY_SECONDS = 30.0  # a collector that runs so long is not crash-looping, however idle
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """The options of `standfast collect`."""
+    parser.add_argument("config", type=Path, metavar="collector.toml")
+
+
+def run(args: argparse.Namespace) -> int:
+    """Collect until SIGTERM."""
+    config = load(args.config)
+    if not config.state.is_dir():
+        raise UserError(str(config.state), "is not a directory; the state is kept there")
+    stop, watchdog = Stop().install(), Watchdog()
+    starts = Starts(config.state / "starts.json")
+    crashes = starts.begin()
+    session = int(config.consumer.get("session.timeout.ms", "45000")) / 1000
+    if crashes >= Starts.LIMIT:
+        say(
+            f"{crashes} starts without progress: staying away for {2 * session:.0f} s, "
+            "so that the others take these partitions",
+            priority=3,
+        )
+        stop.wait(2 * session, watchdog, "staying away after a crash loop")
+    leave_for_other_topics(config, stop, watchdog, 2 * session)
+    if not stop:
+        gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
+        strangers.watch(config.bootstrap, config.group, config.name)
+        Collector(config, stop, watchdog, starts).run()
+    if stop.failed:
+        return 1
+    starts.progress()  # stopped because it was asked to
+    return 0
+
+
+def leave_for_other_topics(config: Config, stop: Stop, watchdog: Watchdog, seconds: float) -> None:
+    """Stay away for `seconds` where the last start had other topics. A static member that is back
+    within its session gets its old partitions again, whatever it asks for now.
+    """
+    noted, topics = config.state / "topics", " ".join(sorted(config.topics))
+    try:
+        before = noted.read_text(errors="replace") if noted.exists() else None
+        if before not in (None, topics):
+            say(f"other topics: staying away for {seconds:.0f} s, so that the group shares anew")
+            stop.wait(seconds, watchdog, "staying away for other topics")
+        if before != topics and not stop:
+            textfile.write(noted, topics)
+    except OSError as error:  # a full disk must not stop a collector whose sink is remote
+        say(f"{noted}: {error.strerror}", priority=4)
+
+
+class Collector:
+    """One member of the group, its sink, and what lies between them."""
+
+    def __init__(self, config: Config, stop: Stop, watchdog: Watchdog, starts: Starts) -> None:
+        self.config, self.stop, self.watchdog, self.starts = config, stop, watchdog, starts
+        self.topics = config.topics + ([config.canary] if config.canary else [])
+        self.keeper = Keeper(config)
+        self.figures = Figures(config.name, config.canary)
+        self.ids = TopicIds(config.bootstrap, self.topics)
+        self.consumer: Consumer = clients.consumer(
+            config.consumer,
+            config.bootstrap,
+            stop=stop,
+            group_id=config.group,
+            group_instance_id=f"{config.name}-{config.instance}",
+            on_commit=self.committed,
+        )
+        self.positions = Positions(self.consumer)
+        self.still = Standstill(self.consumer, self.positions)
+        self.held: list[Record] = []  # read, not kept yet; without a topic id until it is known
+        self.moved: dict[str, str] = {}  # topics whose offsets did not go on where they were
+        self.away_since = 0.0  # since when the sink is away (monotonic); 0: it is there
+        self.said, self.hourly = Sparing(SAY_AGAIN), Sparing(HOUR)
+        self.began = time.monotonic()
+
+    def run(self) -> None:
+        """The loop: poll, store, commit, until a stop is asked for."""
+        config = self.config
+        self.consumer.subscribe(
+            self.topics, on_assign=self.assigned, on_revoke=self.revoked, on_lost=self.lost
+        )
+        while not self.stop:
+            self.take(self.consumer.consume(config.batch_records, config.batch_seconds))
+            self.watchdog.ready()
+            self.store()
+            self.begin_anew()
+            self.positions.commit()
+            self.still.try_again()
+            if time.monotonic() - self.began > HEALTHY_SECONDS:
+                self.starts.progress()
+            self.watchdog.progress(self.status)
+        notify("STOPPING=1")
+        self.positions.commit(wait=True)
+        self.consumer.close()
+        self.keeper.sink.close()
+        say(f"stopped: {self.status()}")
+
+    def store(self) -> None:
+        """Store the held records: in one transaction if the sink takes it, else in smaller ones."""
+        size, pause = len(self.held), PAUSE_FIRST
+        while self.held:
+            part = self.held[:size]
+            try:
+                self.identify()
+                part = self.held[:size]
+                self.keeper.keep(part)
+            except (Refused, NotSent, Unavailable) as reason:
+                self.watchdog.progress(self.status)
+                if self.stop:
+                    say(f"stopped with {len(self.held)} records read and not stored: {reason}")
+                    self.held = []
+                elif isinstance(reason, NotSent):
+                    self.leave(reason, part)
+                elif isinstance(reason, Refused) and len(part) > 1:
+                    size = len(part) // 2  # one of its records is at fault: which?
+                else:
+                    if isinstance(reason, TooSlow):
+                        size = max(1, len(part) // 2)
+                    self.wait(str(reason), pause)
+                    pause = min(PAUSE_LONGEST, pause * 2)
+                continue
+            self.positions.stored(part)
+            self.figures.stored(part)
+            self.held = self.held[len(part) :]
+            self.starts.progress()
+            self.watchdog.progress(self.status)
+            size, pause = size * 2, PAUSE_FIRST
+            self.resume("going on: the records are stored again")
+            self.still.kept(part)
+        self.resume("going on with other partitions")
+
+    # --- what is read ---
+
+    def take(self, messages: list[Message]) -> None:
+        """Hold what was read."""
+        self.held += self.sound(messages)
+        if self.moved:  # the offsets do not go on: is it another topic of the same name?
+            self.ids.doubt()
+
+    def sound(self, messages: list[Message]) -> list[Record]:
+        """Return the messages' records, leaving out a partition's records after a damaged one."""
+        good: list[Record] = []
+        damaged: set[Place] = set()
+        for message in messages:
+            error = message.error()
+            if error is None:
+                record = record_of(message)
+                place = record.place
+                if damaged and place in damaged:
+                    continue
+                how, expected = self.positions.read(record)
+                if how != BEYOND:
+                    good.append(record)
+                    if how in (BACK, JUMP):
+                        self.moved[record.topic] = moved(record, how, expected)
+                    continue
+                what = f"offset {record.offset} is past its end"
+            elif error.name() in DAMAGED:
+                place, what = (message.topic() or "", message.partition() or 0), error.str()
+            elif error.fatal() or error.name() == "_FATAL":  # a message's error has the name alone
+                raise Failure("kafka", f"{error.str()}: this consumer cannot go on")
+            else:
+                if self.said.now(error.name(), "said"):
+                    say(f"kafka: {error.str()}", priority=4)
+                continue
+            # The library would skip it. The record may be whole on another replica: go back, and
+            # ask again, until somebody lets another broker lead.
+            damaged.add(place)
+            self.still.damaged(place, 0 if error is None else message.offset() or 0, what)
+        return good
+
+    def identify(self) -> None:
+        """Give each held record its topic id: a topic that was made anew has the same name.
+
+        Raises Unavailable while an id is not known.
+        """
+        if self.held[-1].topic_id:
+            return
+        topics = {record.topic for record in self.held if not record.topic_id}
+        ids = {topic: self.ids.of(topic) for topic in topics}
+        self.begin_anew()
+        for record in self.held:
+            record.topic_id = record.topic_id or ids[record.topic]
+        for topic, what in self.moved.items():
+            alarm(f"moved-{topic}", what)
+        self.moved = {}
+
+    def begin_anew(self) -> None:
+        """Read a topic that was made anew from its beginning: no offset of the old one counts."""
+        for topic, topic_id in self.ids.changed().items():
+            # A record without a topic id may be of the old topic or the new one. Drop it: the new
+            # topic's records are read again.
+            self.held = [r for r in self.held if r.topic_id or r.topic != topic]
+            self.moved.pop(topic, None)
+            self.positions.begin_anew(topic, topic_id)
+
+    # --- what stands still ---
+
+    def leave(self, refused: NotSent, part: list[Record]) -> None:
+        """Note `part` as stored up to the refused records, and pause their partitions there."""
+        first = refused.first
+        self.positions.stored([r for r in part if r.offset < first.get(r.place, LARGEST)])
+        self.held = [r for r in self.held[len(part) :] if r.place not in first]
+        self.still.unkept(refused)
+
+    def wait(self, reason: str, pause: float) -> None:
+        """The sink is away: stay in the group with the assignment paused, for `pause` seconds."""
+        now, name = time.monotonic(), self.config.name
+        if not self.away_since:
+            self.away_since = now
+            self.consumer.pause(self.consumer.assignment())
+        if self.said.now("waiting", reason):
+            say(f"waiting with {len(self.held)} records: {reason}", priority=4)
+        if now - self.away_since >= AWAY_SECONDS and self.hourly.now("away", ""):
+            since = f"for {now - self.away_since:.0f} s"
+            alarm(f"sink-away-{name}", f"{self.config.instance} stores nothing {since}: {reason}")
+        while not self.stop and self.held and (left := now + pause - time.monotonic()) > 0:
+            self.take(self.consumer.consume(100, min(0.2, left)))
+            self.positions.commit()
+            self.watchdog.progress(self.status)
+
+    def resume(self, why: str) -> None:
+        """End a wait, if there was one."""
+        if self.away_since:
+            self.away_since = 0.0
+            self.said.over("waiting")
+            say(why)
+            if self.hourly.over("away"):
+                over(f"sink-away-{self.config.name}", f"{self.config.instance} stores again")
+            self.consumer.resume(self.still.flowing(self.consumer.assignment()))
+
+    # --- what the group says ---
+
+    def committed(self, error: KafkaError | None, partitions: list[TopicPartition]) -> None:
+        """Kafka's answer to a commit."""
+        self.positions.committed(error, partitions)
+
+    def assigned(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        """Take over the partitions that the group assigned to this member."""
+        # Ask for the committed offsets before assign() does, so a late commit is no step back.
+        self.positions.begin(partitions)
+        consumer.assign(partitions)
+        # The library keeps a partition paused, even if another member owned it meanwhile.
+        flow = consumer.pause if self.away_since else consumer.resume
+        flow(partitions)
+        say(f"assigned: {_named(partitions)}")
+
+    def revoked(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        """The group takes partitions back: commit what is stored, forget what is not."""
+        self.positions.commit(wait=True)
+        self.forget(partitions)
+
+    def lost(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        """Forget partitions that another member owns already: a commit would be refused."""
+        say(f"lost: {_named(partitions)}", priority=4)
+        self.forget(partitions)
+
+    def forget(self, partitions: list[TopicPartition]) -> None:
+        """Drop what is held of these partitions: their next owner reads it again."""
+        gone = {(p.topic, p.partition) for p in partitions}
+        self.held = [r for r in self.held if r.place not in gone]
+        self.positions.forget(gone)
+        self.still.forget(gone)
+        self.figures.forget(gone)
+
+    def status(self) -> str:
+        """Publish the metrics, and return one line: what was stored, and the lag."""
+        lag = self.positions.lag()
+        self.figures.publish(self.keeper.counts, lag, not self.away_since, len(self.still))
+        counts = self.keeper.counts.items()
+        said = ", ".join(f"{number} {what}" for what, number in counts if number)
+        waiting = "waiting for the sink; " if self.away_since else ""
+        still = f"; {len(self.still)} partitions stand still" if self.still else ""
+        return f"{waiting}{said or 'nothing yet'}; lag {lag}{still}"
+
+
+def _named(partitions: list[TopicPartition]) -> str:
+    return ", ".join(f"{p.topic}/{p.partition}" for p in partitions) or "nothing"

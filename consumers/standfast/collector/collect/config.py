@@ -1,0 +1,124 @@
+"""collector.toml: what one collector reads, where it keeps it, and how it is called."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from standfast import clients, textfile
+from standfast.collector.sinks.postgresql import PostgresSink
+from standfast.collector.sinks.sqlite import SqliteSink
+from standfast.errors import UserError
+from standfast.records import LARGEST_RECORD
+
+if TYPE_CHECKING:
+    from confluent_kafka import Consumer
+
+    from standfast.collector.sinks.base import Sink
+
+REQUIRED = ("name", "group", "instance", "topics", "dead_letter", "bootstrap")  # none may be empty
+
+
+@dataclass(slots=True)
+class SinkConfig:
+    """Where records are kept. `kind` is "sqlite", which has a `path`, or "postgresql", which has
+    all else. `passfile` is libpq's file of passwords, `sslmode` is libpq's too, and
+    `sslrootcert` has the certificates that the server's is verified with.
+    """
+
+    kind: str
+    path: Path | None = None
+    host: str = ""
+    port: int = 5432
+    database: str = ""
+    user: str = ""
+    passfile: Path | None = None
+    sslmode: str = ""
+    sslrootcert: Path | None = None
+
+    @property
+    def connect(self) -> dict[str, object]:
+        """libpq's connection parameters."""
+        place = {"host": self.host, "port": self.port, "dbname": self.database, "user": self.user}
+        place |= {"passfile": str(self.passfile)} if self.passfile else {}
+        return place | tls(self.sslmode, self.sslrootcert)
+
+
+def tls(sslmode: str | None, authority: Path | None) -> dict[str, str]:
+    """libpq's parameters for a sink's TLS. An authority alone means verify-full."""
+    mode = sslmode or ("verify-full" if authority else "")
+    found = {"sslmode": mode} if mode else {}
+    # libpq prefers GSSAPI to TLS, and would then look at no certificate.
+    return found | ({"sslrootcert": str(authority), "gssencmode": "disable"} if authority else {})
+
+
+@dataclass(slots=True)
+class Config:
+    """A collector's configuration, checked."""
+
+    name: str
+    group: str
+    instance: str
+    topics: list[str]
+    dead_letter: str
+    canary: str | None
+    bootstrap: list[str]
+    state: Path
+    consumer: dict[str, str]
+    producer: dict[str, str]
+    sink: SinkConfig
+    batch_records: int = 5000
+    batch_seconds: float = 0.2
+    max_record_bytes: int = LARGEST_RECORD  # a topic may hold more than its limit of today
+    format: str | None = None
+
+    def open_sink(self, create: bool = True) -> Sink:
+        """Return the sink, not connected yet. With `create` false it is only for reading."""
+        if self.sink.kind == "sqlite":
+            assert self.sink.path is not None
+            return SqliteSink(self.sink.path, self.name, self.instance, self.canary, create)
+        return PostgresSink(self.sink.connect, self.name, self.instance, self.canary, create)
+
+
+def load(path: Path) -> Config:
+    """Read and check a collector.toml. Raises UserError, which names the first wrong setting."""
+    content = {"canary": None, **textfile.toml(path)}
+    for kind in ("consumer", "producer"):
+        name = textfile.shaped(content.get(kind, ""), str, str(path), kind)
+        beside = path.parent / name
+        content[kind] = clients.read_properties(beside) if name else clients.default_settings(kind)
+    config: Config = textfile.shaped(content, Config, str(path))
+    sink = config.sink
+    if sink.kind == "sqlite":
+        sink.path = sink.path or config.state / "sink.db"
+    elif sink.kind != "postgresql":
+        what = f'must be "sqlite" or "postgresql", is "{sink.kind}"'
+        raise UserError(f"{path}: sink.kind", what)
+    if sink.passfile:
+        sink.passfile = path.parent / sink.passfile
+    if sink.sslrootcert:
+        sink.sslrootcert = path.parent / sink.sslrootcert
+    wanted = {name: getattr(config, name) for name in REQUIRED}
+    if sink.kind == "postgresql":
+        wanted |= {f"sink.{name}": getattr(sink, name) for name in ("host", "database", "user")}
+    for name, value in wanted.items():
+        if not value:
+            raise UserError(f"{path}: {name}", "must not be empty")
+    if not 1 <= config.batch_records <= 100_000:
+        raise UserError(f"{path}: batch_records", "must be 1 to 100000")
+    if not 0 < config.batch_seconds <= 5:
+        raise UserError(f"{path}: batch_seconds", "must be over 0 and at most 5")
+    if config.format not in (None, "json"):
+        raise UserError(f"{path}: format", f'must be "json" or left out, is "{config.format}"')
+    if config.dead_letter in config.topics:
+        raise UserError(f"{path}: dead_letter", "must not be one of the topics that are read")
+    return config
+
+
+def reader(config: Config, isolation: str = "read_committed") -> Consumer:
+    """Return a consumer that reads any partition as a collector does, and reports its end. It can
+    ask for the group's committed offsets, but never joins the group or commits.
+    """
+    more = {"enable_partition_eof": "true", "isolation_level": isolation}
+    return clients.reader(config.group, config.bootstrap, config.consumer, **more)

@@ -1,0 +1,174 @@
+"""Which topic a name stands for now: a topic made anew has the same name and another id."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from standfast.collector.sinks.base import Unavailable
+from standfast.common.protocol import requests
+from standfast.common.protocol.answer import Answer
+from standfast.common.servers import questions
+from standfast.supervision import alarm, turns
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+LOOK_SECONDS = 1.0  # how often the controller is asked …
+HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not come
+ANSWER_SECONDS = 1.0
+PATIENCE_SECONDS = 0.5  # how long `of` waits for a dead controller, once
+ONCE_SECONDS = 10.0  # how long `topic_id` waits
+
+
+class TopicIds:
+    """The ids of some topics, asked for in the background once a second.
+
+    The controller is asked. Only a controller makes topics, so its last answer holds while it is
+    away. It is not asked for each batch: after a failover, the new controller is busy.
+
+    On KRaft a broker names any live broker as the controller, and one that is cut off from the
+    quorum may name itself. So an id changes only if more brokers lead to the new than to the old.
+    """
+
+    def __init__(self, bootstrap: Sequence[str], topics: Sequence[str]) -> None:
+        self._brokers = list(bootstrap)
+        self._pool = ThreadPoolExecutor(1, "topic-ids")
+        self._kept = questions.Kept()
+        self._topics = list(topics)
+        self._ids: dict[str, str] = {}
+        self._answered: dict[str, float] = {}  # when the question was asked that was answered
+        self._asked: Future[dict[str, str]] | None = None
+        self._asked_at = -LOOK_SECONDS
+        self._wanted = 0.0  # an answer to a question asked before this time is stale
+        self._silent = False
+        self._changed: dict[str, str] = {}
+
+    def doubt(self) -> None:
+        """Note that a topic may have been made anew: `of` then waits for a new answer."""
+        self._wanted = time.monotonic()
+        self._look()
+
+    def of(self, topic: str) -> str:
+        """Return the topic's id as last heard.
+
+        After `doubt`, waits a moment for a newer answer. Raises Unavailable where none ever came.
+        """
+        deadline = time.monotonic() + (0.0 if self._silent else PATIENCE_SECONDS)
+        self._look()
+        while self._answered.get(topic, -1.0) < self._wanted and time.monotonic() < deadline:
+            if self._asked:
+                wait([self._asked], timeout=0.05)
+            else:  # the last question failed: do not spin
+                time.sleep(0.05)
+            self._look()
+        self._silent = topic in self._ids and self._answered[topic] < self._wanted
+        if topic not in self._ids:
+            raise Unavailable(f"the id of topic {topic} is not known yet")
+        return self._ids[topic]
+
+    def changed(self) -> dict[str, str]:
+        """The topics that were made anew since the last call, with their new ids."""
+        self._look()
+        changed, self._changed = self._changed, {}
+        return changed
+
+    def _look(self) -> None:
+        """Take an answer that came; ask again when it is time."""
+        if self._asked and self._asked.done():
+            with suppress(OSError):  # asked again soon
+                for topic, found in self._asked.result().items():
+                    self._take(topic, found)
+            self._asked = None
+        now = time.monotonic()
+        late = any(self._answered.get(t, -1.0) < self._wanted for t in self._topics)
+        pause = HURRY_SECONDS if late else LOOK_SECONDS
+        if not self._asked and (self._asked_at < self._wanted or now - self._asked_at >= pause):
+            self._asked_at = now
+            self._asked = self._pool.submit(self._ask)
+
+    def _ask(self) -> dict[str, str]:
+        """Return the controller's topic ids by name. Raises OSError if it does not answer."""
+        answers = self._answers()
+        if (first := next(answers, None)) is None:
+            raise ConnectionError("no controller answers")
+        if all(self._ids.get(topic, found) == found for topic, found in first.items()):
+            return first
+        votes = Counter(pair for ids in (first, *answers) for pair in ids.items())
+        ranked = sorted(votes, key=lambda pair: (votes[pair], self._ids.get(pair[0]) == pair[1]))
+        return dict(ranked)  # the last of each topic wins
+
+    def _answers(self) -> Iterator[dict[str, str]]:
+        """Yield, for each broker that answers, the ids of the controller that it names."""
+        for broker in self._brokers:
+            try:
+                controller, ids = ask(self._kept, broker, self._topics)
+                if controller and controller != broker:
+                    ids = ask(self._kept, controller, self._topics)[1]
+            except OSError:
+                continue
+            if controller:
+                yield ids
+
+    def _take(self, topic: str, found: str) -> None:
+        self._silent = False
+        before = self._ids.get(topic)
+        self._ids[topic] = found
+        self._answered[topic] = self._asked_at
+        if before is not None and before != found:
+            what = f"topic {topic} was made anew: its id was {before} and is {found}"
+            alarm(f"anew-{topic}", what)
+            self._changed[topic] = found
+
+
+def topic_id(bootstrap: Sequence[str], topic: str) -> str:
+    """The id of one topic, asked for once. Raises Unavailable where no broker tells it in time."""
+    ids = TopicIds(bootstrap, [topic])
+    for _ in turns(ONCE_SECONDS, 0):  # `of` waits by itself
+        try:
+            return ids.of(topic)
+        except Unavailable as error:
+            last = error
+    raise last
+
+
+def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str, dict[str, str]]:
+    """The controller's "host:port", and the id of each topic that exists, as the broker at
+    "host:port" knows them. Raises OSError where it does not answer within a second.
+
+    librdkafka sends this question to the controller alone. While that is away, it connects some
+    thousand times a second, until the question's time-out.
+    """
+    return parse(kept.kafka_answer(address, requests.metadata_with_ids(topics), ANSWER_SECONDS))
+
+
+def parse(answer: bytes) -> tuple[str, dict[str, str]]:
+    """Parse a Metadata response (version 12) for `ask`. Ids are in librdkafka's notation."""
+    from confluent_kafka import Uuid
+
+    read = Answer(answer)
+    read.skip(1 + 4)  # tagged fields, how long it was throttled
+    brokers, ids = {}, {}
+    for _ in range(read.compact_count()):
+        number, host, port = read.number("i"), read.compact_text(), read.number("i")
+        read.compact_text()  # the rack
+        read.skip(1)
+        brokers[number] = f"{host}:{port}"
+    read.compact_text()  # the cluster's id
+    controller = brokers.get(read.number("i"), "")
+    for _ in range(read.compact_count()):
+        error, name = read.number("h"), read.compact_text()
+        uuid = Uuid(read.number("q"), read.number("q"))
+        read.skip(1)  # whether it is internal
+        for _ in range(read.compact_count()):
+            read.skip(2 + 4 + 4 + 4)  # error, number, leader, its epoch
+            for _ in range(3):  # replicas, in-sync ones, those that are offline
+                read.skip(4 * read.compact_count())
+            read.skip(1)
+        read.skip(4 + 1)  # authorized operations
+        if not error:
+            ids[name] = str(uuid)
+    return controller, ids

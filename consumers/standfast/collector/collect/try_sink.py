@@ -1,0 +1,87 @@
+"""Try a collector's sink once, as the collector would use it from this host. Stores no record.
+
+Where the sink has no tables yet, they are made.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from standfast.collector.collect.config import load
+from standfast.collector.sinks.base import Outdated, Unavailable
+from standfast.collector.sinks.postgresql import PostgresSink
+from standfast.errors import Failure
+from standfast.records import Record
+
+if TYPE_CHECKING:
+    import argparse
+    from collections.abc import Callable, Mapping
+
+    from standfast.collector.sinks.base import Sink
+
+# What PostgreSQL's sentence contains, and what to do. libpq gives no code where a login failed.
+REMEDIES = {
+    "does not support SSL": "set ssl = on in postgresql.conf, with a certificate for {host}",
+    "certificate verify failed": "name the authority that signed the server's certificate in the "
+    "sink's authority, and see that the certificate has not expired",
+    "does not match host name": "give the server a certificate for {host}, or use its name as host",
+    "root certificate file": "name a file of PEM certificates as the sink's authority",
+    "no password supplied": "put the password of {user} into the sink's password_file",
+    "password authentication failed": "put the password of {user} into the sink's password_file",
+    "no pg_hba.conf entry": "let {user} in from every host of the cluster, in pg_hba.conf",
+    "does not exist": "CREATE DATABASE {dbname} OWNER {user}",
+    "permission denied": "ALTER DATABASE {dbname} OWNER TO {user}",
+    "no schema has been selected": "ALTER DATABASE {dbname} OWNER TO {user}",
+    "already exists": "it is not Standfast's: give the sink a database of its own",
+    "read-only": "name the server that takes writes",
+}
+OTHERWISE = "see that PostgreSQL runs there, listens on that address, and no firewall is between"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """The options of `standfast sink`."""
+    parser.add_argument("config", type=Path, metavar="collector.toml")
+
+
+def run(args: argparse.Namespace) -> int:
+    """Say whether the sink takes records. Raises Failure with what to do where it does not."""
+    config = load(args.config)
+    print(attempt(config.open_sink, config.sink.connect))
+    return 0
+
+
+def attempt(
+    open_sink: Callable[..., Sink], connect: Mapping[str, object], keep: bool = True
+) -> str:
+    """Try a sink, and return a sentence that says what it takes. Raises Failure with the remedy.
+
+    Missing tables are made. With `keep` false they are rolled back.
+    """
+    name = open_sink().name
+    try:
+        return f"{name}: {_tried(open_sink, keep)}"
+    except Unavailable as error:
+        said = str(error).removeprefix(f"{name}: ")
+        found = (remedy for part, remedy in REMEDIES.items() if part in said)
+        raise Failure(
+            name, f"{said}; next: {next(found, OTHERWISE).format_map(connect)}"
+        ) from error
+
+
+def _tried(open_sink: Callable[..., Sink], keep: bool) -> str:
+    """Return what the sink takes. Raises Unavailable, or Failure if it refuses every record."""
+    try:
+        with closing(open_sink(create=False)) as reader:
+            reader.open()
+        with closing(open_sink()) as sink:
+            if reader.new and not keep and isinstance(sink, PostgresSink):
+                sink.rehearse()
+                return "takes its tables"
+            if sink.takes(Record("", "", 0, 0, None, None, [], 0, None, None, None, b"")):
+                return "takes records"
+    except Outdated:  # a collector stores there already; a deploy leaves its tables alone
+        return "has tables of an earlier version, which standfastctl roll brings to this one"
+    what = "refuses every record; next: look at the columns and constraints of its table records"
+    raise Failure(sink.name, what)

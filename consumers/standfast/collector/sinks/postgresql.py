@@ -1,0 +1,280 @@
+"""The sink in PostgreSQL: one database for all collectors. Every call is bounded in time."""
+
+from __future__ import annotations
+
+import os
+import socket
+import threading
+from contextlib import contextmanager, suppress
+from functools import cache
+from typing import TYPE_CHECKING, Any
+
+from standfast.collector.sinks import schema
+from standfast.collector.sinks.base import Raced, Refused, Sink, TooSlow, Unavailable
+from standfast.errors import UserError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+    import psycopg
+
+    from standfast.collector.sinks.rows import Records, Row
+
+BOUND = 4.0  # seconds for one transaction: well under the watchdog's ten
+# A machine that dies silently leaves its transaction open and its records locked. The server must
+# notice within seconds, or the collector that takes over waits until the machine is back.
+LET_GO = (
+    "-c tcp_keepalives_idle=2 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3 "
+    f"-c tcp_user_timeout={int(BOUND * 1000)}"
+)
+# A reader holds its snapshot while it waits for Kafka, and locks no record.
+IDLE_WRITER, IDLE_READER = "10s", "0"
+COPY_FROM = 50  # records; fewer are not worth the round trips that COPY adds
+TEXT, INT, BYTES = 25, 20, 17  # PostgreSQL's numbers of the types; below, those of schema.RECORD
+TYPES = [TEXT, TEXT, INT, INT, BYTES, BYTES, TEXT, INT, INT, TEXT, INT, BYTES, INT, TEXT, INT]
+MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at once
+# One look into the index for each number. With `sequence = ANY (…)`, and a feed that its statistics
+# do not know yet, the planner reads all records of that feed for each batch. LIMIT forbids that.
+FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
+    SELECT sequence, key, value, headers::text FROM records
+    WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
+
+
+class PostgresSink(Sink):
+    """Records in PostgreSQL, committed synchronously."""
+
+    def __init__(
+        self,
+        connect: Mapping[str, object],
+        consumer: str,
+        host: str,
+        canary: str | None = None,
+        create: bool = True,
+    ) -> None:
+        """`connect`: libpq's host, port, dbname, user, passfile; `create` false: only to read."""
+        super().__init__(consumer, host, canary, create)
+        self._connect = dict(connect)
+        self._connection: psycopg.Connection[Row] | None = None
+        self._overdue = False
+
+    @property
+    def name(self) -> str:
+        """See Sink."""
+        return "postgresql://{user}@{host}:{port}/{dbname}".format(**self._connect)
+
+    @property
+    def encrypted(self) -> bool:
+        """Whether the open connection uses TLS."""
+        return self._connection is not None and self._connection.pgconn.ssl_in_use
+
+    def open(self) -> None:
+        """See Sink."""
+        if self._connection is not None:
+            return
+        import psycopg
+
+        try:
+            self._connection = self._connected(BOUND if self._create else 0)
+            if self._create:
+                with self._bounded():
+                    self._ready()
+            else:  # one snapshot for all that is read
+                self._execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", ())
+                self._ready()
+        except psycopg.Error as error:
+            self.close()
+            raise Unavailable(f"{self.name}: {_line(error)}") from error
+        except (Unavailable, UserError):
+            self.close()
+            raise
+
+    def _connected(self, seconds: float) -> psycopg.Connection[Row]:
+        """Return a connection with a statement time-out of `seconds`; 0 is none."""
+        import psycopg
+
+        idle = IDLE_WRITER if self._create else IDLE_READER
+        return psycopg.connect(
+            **self._connect,  # type: ignore[arg-type]
+            autocommit=True,
+            # Of several servers ("a,b") take the one that takes writes: after a failover the first
+            # is a standby. Each gets connect_timeout; the watchdog waits ten seconds.
+            target_session_attrs="read-write",
+            connect_timeout=2 if "," in str(self._connect.get("host")) else 3,
+            keepalives_idle=2,
+            keepalives_interval=1,
+            keepalives_count=3,
+            tcp_user_timeout=int(BOUND * 1000),
+            application_name=f"standfast {self.consumer} {self.host}",
+            # No sequential scans: new tables have no statistics, and a look-up of a batch
+            # would read the whole table until the first ANALYZE. No query is worth compiling.
+            options=f"-c statement_timeout={int(seconds * 1000)} "
+            f"-c idle_in_transaction_session_timeout={idle} "
+            f"-c synchronous_commit=on -c enable_seqscan=off -c jit=off {LET_GO}",
+        )
+
+    def _has_tables(self) -> bool:
+        # Not to_regclass: after a miss, it does not see a table made during this transaction.
+        found = """SELECT 1 FROM pg_tables WHERE tablename = 'standfast_schema'
+            AND schemaname = ANY (current_schemas(false))"""
+        return bool(self._execute(found, ()))
+
+    def _make(self) -> None:
+        assert self._connection is not None
+        with self._connection.transaction():
+            self._execute("SELECT pg_advisory_xact_lock(?)", (MAKE_TABLES_LOCK,))
+            self._make_tables(_typed)
+
+    def rehearse(self) -> None:
+        """Check the right to make the tables: make them and roll back. Raises Unavailable."""
+        import psycopg
+
+        try:
+            self._connection = self._connected(BOUND)
+            with self._connection.transaction(force_rollback=True):
+                self._make()
+        except psycopg.Error as error:
+            raise Unavailable(f"{self.name}: {_line(error)}") from error
+        finally:
+            self.close()
+
+    def _upgrade(self) -> None:
+        with self._connected(0) as connection, connection.transaction():
+            # Writers and readers wait for these locks, or give up and retry. So does the upgrade,
+            # if one of them holds a lock for too long.
+            connection.execute(f"SET LOCAL lock_timeout = {int(BOUND * 1000)}")
+            connection.execute("SELECT pg_advisory_xact_lock(%s)", (MAKE_TABLES_LOCK,))
+            if connection.execute(schema.NOTED).fetchall() == [(1,)]:
+                connection.execute("LOCK TABLE records, dead_letters")
+                for statement in schema.FROM_VERSION_1:
+                    connection.execute(_typed(statement))
+
+    def close(self) -> None:
+        """See Sink."""
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            connection.close()
+
+    @contextmanager
+    def _bounded(self) -> Iterator[None]:
+        """Cut the connection where the server does not answer in time, however it hangs.
+
+        The server's own time-out does not help where the server itself stands still.
+        """
+        assert self._connection is not None
+        handle = os.dup(self._connection.fileno())
+
+        def cut() -> None:
+            self._overdue = True
+            with suppress(OSError), socket.socket(fileno=os.dup(handle)) as line:
+                line.shutdown(socket.SHUT_RDWR)
+
+        self._overdue = False
+        timer = threading.Timer(BOUND + 0.5, cut)
+        timer.daemon = True
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()
+            os.close(handle)
+
+    def rows(self, query: str, parameters: Sequence[Any] = ()) -> Iterator[Row]:
+        """See Sink."""
+        import psycopg
+
+        self.open()
+        if self.new:
+            return
+        assert self._connection is not None
+        try:
+            with self._connection.cursor("rows") as cursor:
+                cursor.itersize = 10_000
+                yield from cursor.execute(_numbered(query), parameters)
+        except psycopg.Error as error:
+            raise Unavailable(f"{self.name}: {_line(error)}") from error
+
+    def _begin(self) -> None:
+        self._execute("BEGIN", ())
+
+    def _commit(self) -> None:
+        self._execute("COMMIT", ())
+
+    def _execute(self, query: str, parameters: Sequence[Any]) -> list[Row]:
+        assert self._connection is not None
+        cursor = self._connection.execute(_numbered(query), parameters)
+        return cursor.fetchall() if cursor.description else []
+
+    def _insert(self, query: str, rows: list[Row] | Records) -> int:
+        assert self._connection is not None
+        with self._connection.cursor() as cursor:
+            many = query == schema.INSERT_RECORD and len(rows) >= COPY_FROM
+            if not (many and self._copied(cursor, rows)):
+                cursor.executemany(_numbered(query), rows)  # libpq's pipeline: one round trip
+            return cursor.rowcount
+
+    def _copied(self, cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
+        """Store the rows by COPY. Returns False, with nothing stored, if INSERT must decide: COPY
+        fails on a key that another collector has just stored, and on row security.
+        """
+        import psycopg
+
+        # A binary row would be misread where somebody gave a column another type.
+        cursor.execute(f"SELECT {schema.RECORD} FROM records LIMIT 0")
+        if [column.type_code for column in cursor.description or ()] != TYPES:
+            return False
+        self._execute("SAVEPOINT copying", ())
+        try:
+            with cursor.copy(f"COPY records ({schema.RECORD}) FROM STDIN (FORMAT binary)") as copy:
+                copy.set_types(TYPES)
+                for row in rows:
+                    copy.write_row(row)
+        except psycopg.OperationalError:
+            raise  # the server's trouble: INSERT would meet the same
+        except psycopg.DatabaseError:
+            self._execute("ROLLBACK TO copying", ())
+            return False
+        return True
+
+    def _first_of_feed(self, feed: str, topic: str, sequences: list[int]) -> Iterable[Row]:
+        array = f"{{{','.join(map(str, sequences))}}}"  # as text: the driver checks each list item
+        return self._execute(FIRST_OF_FEED, (array, feed, topic))
+
+    def _failure(self, error: Exception) -> Exception:
+        import psycopg
+
+        said = f"{self.name}: {_line(error)}"
+        if self._overdue or isinstance(error, psycopg.errors.QueryCanceled):
+            self._overdue = False
+            return TooSlow(f"{self.name}: no answer within {BOUND:.0f} s")
+        if isinstance(error, psycopg.errors.DeadlockDetected | psycopg.errors.SerializationFailure):
+            return Raced(said)
+        refused = (
+            psycopg.DataError,
+            psycopg.IntegrityError,
+            psycopg.errors.ProgramLimitExceeded,
+        )
+        if isinstance(error, psycopg.Error) and not isinstance(error, refused):
+            return Unavailable(said)
+        return Refused(_line(error))
+
+
+@cache
+def _numbered(query: str) -> Any:
+    """The query with psycopg's placeholders."""
+    return query.replace("?", "%s")
+
+
+def _typed(statement: str) -> Any:
+    return statement.format(bytes="BYTEA", int="BIGINT")
+
+
+def _line(error: Exception) -> str:
+    """Return the error's text without the record. The server's details repeat the record, and its
+    message about unreadable data quotes them.
+    """
+    import psycopg
+
+    if isinstance(error, psycopg.Error) and (said := error.diag.message_primary):
+        return type(error).__name__ if isinstance(error, psycopg.DataError) else said
+    return " ".join(str(error).split())

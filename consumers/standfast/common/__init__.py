@@ -1,0 +1,1 @@
+"""What the library, the collector and the hosts' services share."""

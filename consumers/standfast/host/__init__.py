@@ -1,0 +1,1 @@
+"""The services and commands that run beside the brokers and voters."""

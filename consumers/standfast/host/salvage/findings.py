@@ -1,0 +1,45 @@
+"""What a machine knows of lost records. Each finding is a file, which stays until it is settled."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from standfast.host.on_disk import layout
+from standfast.host.salvage import store
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+SHOWN = 1000  # bytes of a finding
+
+
+def files(home: Path = layout.DATA.parent, rollback: Path = layout.ROLLBACK) -> dict[Path, str]:
+    """Return the cause of each finding's alarm, by its file. `home` is the broker's folder."""
+    found = dict.fromkeys(sorted(home.glob(f"{store.FOLDER}/*/{store.ALARM}")), "salvage")
+    found |= {home / layout.TRUNCATIONS.name: "truncated", rollback: "rollback"}
+    return {path: cause for path, cause in found.items() if first_line(path)}
+
+
+def first_line(path: Path) -> str:
+    """What a finding says; "" if there is none."""
+    with suppress(FileNotFoundError), open(path, "rb", opener=_no_link) as file:
+        return file.readline(SHOWN).decode("utf-8", "replace").strip()
+    return ""
+
+
+def dismiss(home: Path, rollback: Path = layout.ROLLBACK) -> None:
+    """End every finding. Kept records stay until they expire. Raises OSError."""
+    for kept in store.kept(home / store.FOLDER):
+        os.close(_no_link(str(kept.folder / store.DISMISSED), os.O_WRONLY | os.O_CREAT))
+    for path, cause in files(home, rollback).items():
+        if cause == "truncated":  # the broker keeps it open
+            os.close(_no_link(str(path), os.O_WRONLY | os.O_TRUNC))
+        else:
+            path.unlink()
+
+
+def _no_link(path: str, flags: int) -> int:
+    """Root opens these in the broker's folder: never through a link that was put there."""
+    return os.open(path, flags | os.O_NOFOLLOW, 0o644)
