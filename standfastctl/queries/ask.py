@@ -89,7 +89,7 @@ def _looking(
 
 
 def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
-    """Return the request for standfast.servers.ask, or {} if `parts` names nothing that the servers
+    """Return the request for common.servers.ask, or {} if `parts` names nothing that the servers
     answer.
     """
     wanted, ports = [part for part in parts if part in SERVERS], cluster.ports
@@ -111,7 +111,7 @@ def request(cluster: Cluster, parts: Iterable[str]) -> dict[str, Any]:
 
 
 def _voters(cluster: Cluster) -> dict[str, str]:
-    """Every voter as standfast.servers.voters takes it, by its machine's name."""
+    """Every voter as standfast.common.servers.voters takes it, by its machine's name."""
     return {"zookeeper": cluster.voter_addresses, "kraft": cluster.controllers}[cluster.metadata]
 
 

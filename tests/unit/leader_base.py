@@ -28,7 +28,7 @@ def payloads(folder):
 
 
 class FolderLeader:
-    """Stands for standfast.salvage.leader.Leader: it leads all in `data`, in `epoch`."""
+    """Stands for standfast.host.salvage.leader.Leader: it leads all in `data`, in `epoch`."""
 
     def __init__(self, data, epoch):
         self.data, self.epoch = data, epoch

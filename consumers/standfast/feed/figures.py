@@ -63,7 +63,7 @@ def write_relay(
     expires: float | None,
     server: Mapping[str, float] | None = None,
 ) -> None:
-    """Write a relay's metrics, from which standfast.alert.relay raises its alarms. `uptime` is in
+    """Write a relay's metrics, from which host.alert.relay raises its alarms. `uptime` is in
     seconds. `expires` is the expiry of the certificate in use (Unix seconds), or None without TLS.
     `server` has the HTTP server's metrics by name.
     """

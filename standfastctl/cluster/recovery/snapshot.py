@@ -1,6 +1,6 @@
 """Rebuild KRaft's metadata from the brokers' disks and from older metadata, as a snapshot. Pure.
 
-Older metadata is what standfast.kraft.summary makes of a quorum or of a broker's copy; or {}.
+Older metadata is what common.kraft.summary makes of a quorum or of a broker's copy; or {}.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@
                  "in_log", "missing", "unchecked": [[first, last]]}],
      "spools_unread": [why], "producers_left_out": [name]}
 
-standfast.audit.together and standfast.audit.account explain each key.
+standfast.collector.audit.together and standfast.collector.audit.account explain each key.
 """
 
 from __future__ import annotations

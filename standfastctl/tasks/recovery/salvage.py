@@ -25,7 +25,7 @@ AFTERWARDS = "standfastctl audit; if it shows changed rows, standfastctl refill 
 
 class Row(NamedTuple):
     """What the log lacks of the offsets from `first` to before `end`. `records` is None while the
-    partition has no leader. For the others see standfast.salvage.
+    partition has no leader. For the others see standfast.host.salvage.
     """
 
     partition: str

@@ -1,7 +1,7 @@
 """Hold what a sink keeps against the log, record by record, and print both as ranges, in JSON.
 
 Reads each partition from its first record to the last that is given to a reader, beside the sink's
-rows, in order; memory does not grow with either. `standfast.audit.together` puts several hosts'
+rows, in order; memory does not grow with either. `collector.audit.together` puts several hosts'
 answers together.
 """
 

@@ -1,5 +1,5 @@
 """Bring records from the log into a sink: those of the offsets that are named, as JSON, or the
-sink's own dead letters (standfast.audit.revive).
+sink's own dead letters (standfast.collector.audit.revive).
 
     standfast refill collector.toml --offsets '{"trades": {"0": [[17, 17], [2000, 2999]]}}'
     standfast refill collector.toml --dead-letters

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-# + broker. The latest stamp of its disk: standfast.on_disk.stamp.
+# + broker. The latest stamp of its disk: standfast.host.on_disk.stamp.
 DISK = "standfast.disk."
 # + topic. JSON: the survivor, since when, and the settings that the last stand replaced.
 LOWERED = "standfast.last-stand."

@@ -1,6 +1,6 @@
 """Every Kafka request that Standfast encodes itself, named as in Kafka's protocol guide.
 
-Nothing here does I/O: standfast.protocol.exchange sends a request, and its caller reads the answer.
+Nothing here does I/O: common.protocol.exchange sends a request, and its caller reads the answer.
 
 Over 300 lines: the requests share their encoders, and one list shows all that Standfast sends.
 """

@@ -2,7 +2,7 @@
 
 `bootstrap` are the brokers ("host:port") by way of which the cluster is asked, `until` is when
 the answer must be there: a Deadline, or a time.monotonic(). Without it, each request gets the time
-for a busy server. Answers are plain JSON, as standfast.servers.ask says.
+for a busy server. Answers are plain JSON, as standfast.common.servers.ask says.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Requests to KRaft's controllers, as standfast.servers.voters describes them.
+"""Requests to KRaft's controllers, as standfast.common.servers.voters describes them.
 
 A controller's own word does not show that it serves: without a quorum, a follower names its dead
 leader for ever. It counts as a follower only if that leader confirms it.

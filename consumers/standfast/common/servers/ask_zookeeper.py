@@ -1,4 +1,4 @@
-"""Requests to ZooKeeper's voters, as standfast.servers.voters describes them."""
+"""Requests to ZooKeeper's voters, as standfast.common.servers.voters describes them."""
 
 from __future__ import annotations
 

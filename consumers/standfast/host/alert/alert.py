@@ -1,6 +1,6 @@
 """Hand each alarm of this host on, and its end: to a command, or a webhook.
 
-The service follows the journal; standfast.alert.decide decides what is due. Each message gets its
+The service follows the journal; host.alert.decide decides what is due. Each message gets its
 own process, so one that hangs holds up nothing. A file notes what was read and handed on, so a
 restart loses or repeats no alarm. Delivery is at least once: a power cut between handing an alarm
 on and noting that repeats the alarm.

@@ -1,4 +1,4 @@
-"""A KRaft controller as the Voter of standfast.ensemble.ensemble.
+"""A KRaft controller as the Voter of standfast.host.ensemble.ensemble.
 
 A static quorum takes its voters from each controller's file, and compares them with no earlier
 list. Kafka does not support changing them; tests/servers/test_controllers.py shows it working.

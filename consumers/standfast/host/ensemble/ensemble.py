@@ -1,7 +1,7 @@
 """A voter's ensemble, as its machine knows it: where everything lies, what is there, who serves.
 
 While a record lies on a machine its voter is started with the record's voters, whoever starts it,
-after a power cut as well. standfast.ensemble.command writes and removes it.
+after a power cut as well. standfast.host.ensemble.command writes and removes it.
 """
 
 from __future__ import annotations

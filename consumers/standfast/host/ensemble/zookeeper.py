@@ -1,4 +1,4 @@
-"""A ZooKeeper server as the Voter of standfast.ensemble.ensemble."""
+"""A ZooKeeper server as the Voter of standfast.host.ensemble.ensemble."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The start gate of a broker: compares its copies with what the quorum says of them.
 
-It decides with standfast.gate.decide. While it waits it tells the gates of the other brokers what
+It decides with host.gate.decide. While it waits it tells the gates of the other brokers what
 is damaged here: after a power cut on all, each may wait for the others.
 """
 

@@ -26,7 +26,7 @@ class Step(Enum):
 class Others:
     """The other brokers, by id. `registered`: in ZooKeeper; a dead broker is, until its session
     ends. `answers`: when asked directly. `whole`: the broker's gate waits, and says that its copy
-    of this partition is whole. `controlled`: as in standfast.quorum.interface.Seen.
+    of this partition is whole. `controlled`: as in standfast.host.quorum.interface.Seen.
     """
 
     registered: Brokers = ()

@@ -3,7 +3,7 @@ back.
 
 Every half second the guardian asks the quorum which brokers are registered. While more
 than one is missing, it asks the missing ones directly. It also asks each registered broker
-until that has answered once since this host's broker started. standfast.guardian.decide decides.
+until that has answered once since this host's broker started. host.guardian.decide decides.
 One guardian runs on each host.
 
 On KRaft it also elects its own broker for a leaderless partition, if that loses no record.

@@ -1,5 +1,5 @@
 """What the probe sees of the whole cluster, every ten seconds, for
-standfast.probe.cluster_alarms to judge, and as metrics.
+standfast.host.probe.cluster_alarms to judge, and as metrics.
 """
 
 from __future__ import annotations

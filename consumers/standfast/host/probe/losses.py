@@ -14,7 +14,7 @@ EVERY = 5.0  # seconds between two checks
 
 
 class Losses(Turns):
-    """`home` and `rollback` are as for standfast.salvage.findings.files."""
+    """`home` and `rollback` are as for standfast.host.salvage.findings.files."""
 
     def __init__(self, home: Path = layout.DATA.parent, rollback: Path = layout.ROLLBACK) -> None:
         super().__init__("the findings", EVERY)

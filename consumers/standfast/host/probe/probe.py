@@ -2,12 +2,12 @@
 
 Every interval each server is asked (ZooKeeper: srvr; a controller: DescribeQuorum; a broker:
 Metadata) and a few bytes are written and fsynced in its data directories. A server that is silent
-for 12 s, unless standfast.probe.decide objects, gets SIGKILL (a hung process ignores SIGTERM);
+for 12 s, unless standfast.host.probe.decide objects, gets SIGKILL (a hung process ignores SIGTERM);
 systemd restarts it. The probe restarts nothing itself. It also kills a broker whose copies stand
-still (standfast.probe.stuck_copies), or that has lost its registration (.unregistered), and a
+still (standfast.host.probe.stuck_copies), or that has lost its registration (.unregistered), and a
 migrating controller that no longer writes to ZooKeeper (.dual_write).
-Units that die again and again are alarms (standfast.probe.restarts), and so are disks, the clock
-and whatever is away in the cluster (standfast.probe.cluster_alarms). The probe publishes all that
+Units that die again and again are alarms (host.probe.restarts), and so are disks, the clock
+and whatever is away in the cluster (host.probe.cluster_alarms). The probe publishes all that
 it sees as metrics.
 """
 

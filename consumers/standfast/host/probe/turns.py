@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Watched(Protocol):
-    """A server as the probe sees it: standfast.probe.probe.Watch."""
+    """A server as the probe sees it: standfast.host.probe.probe.Watch."""
 
     server: Server
 

@@ -1,7 +1,7 @@
 """Which partitions may be handed over to a KRaft broker, without losing a record. Pure.
 
 Kafka waits for the last member of the ISR, which after a power cut is whichever broker it fenced
-last. Other replicas may hold every acknowledged record too: standfast.kraft.partition knows which.
+last. Other replicas may hold every acknowledged record too: common.kraft.partition knows which.
 Logs are never compared, because a deposed leader's unacknowledged tail can be the longest.
 """
 
@@ -58,7 +58,7 @@ def electable(
     image: Image, me: int, doubts: Mapping[str, int] | None, flush: bool
 ) -> dict[str, Partition]:
     """The narrowed partitions of which `me` is complete, or for which an operator chose it.
-    `doubts` is as in standfast.quorum.kept; `flush` is the default for a topic.
+    `doubts` is as in standfast.host.quorum.kept; `flush` is the default for a topic.
     """
     standing, found = image.notes, {}
     saved = (notes.last_stand(standing) or {}).get("topics", {})

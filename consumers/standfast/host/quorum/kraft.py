@@ -53,7 +53,7 @@ Changes = dict[tuple[int, str], dict[str, str | None]]
 
 
 class KRaftQuorum:
-    """See standfast.quorum.interface.Quorum. Only a guardian gives `local`."""
+    """See standfast.host.quorum.interface.Quorum. Only a guardian gives `local`."""
 
     title = "the controller quorum"
 

@@ -46,7 +46,7 @@ def ruler(client: KazooClient, seconds: float) -> Ruler:
 
 
 class MigratingQuorum:
-    """See standfast.quorum.interface.Quorum. A change goes to the quorum that was read last."""
+    """See host.quorum.interface.Quorum. A change goes to the quorum that was read last."""
 
     title = "ZooKeeper or the controller quorum"
 

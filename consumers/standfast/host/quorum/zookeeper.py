@@ -24,7 +24,7 @@ SLOW = 5.0  # seconds for one answer to a gate or a rescue: a busy machine's may
 
 
 class ZooKeeperQuorum:
-    """See standfast.quorum.interface.Quorum. Its session, of `session` seconds, opens at first use
+    """See host.quorum.interface.Quorum. Its session, of `session` seconds, opens at first use
     and again whenever it is lost.
     """
 

@@ -4,7 +4,7 @@
 them, prints what it did, and waits until every partition has its leader and all its replicas in
 sync. What cannot be done in place (fewer partitions, another replication factor, other leaders) is
 refused: then nothing at all is changed, and the exit code is 1. The topics that applications create
-are repaired as far as the cluster allows it now (standfast.topics.repair).
+are repaired as far as the cluster allows it now (standfast.host.topics.repair).
 """
 
 from __future__ import annotations
