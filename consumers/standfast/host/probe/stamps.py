@@ -80,11 +80,8 @@ class Stamps(Turns):
         """Hold the quorum against what this machine has read of it before. A witness so reports a
         rollback of all hosts, of which they know nothing themselves.
         """
-        before, now, file = (
-            dict[int, Stamp](),
-            self._quorum.stamps(),
-            self._finding.with_name(ensemble.SEEN),
-        )
+        now, file = self._quorum.stamps(), self._finding.with_name(ensemble.SEEN)
+        before: dict[int, Stamp] = {}
         with suppress(FileNotFoundError, ValueError, AttributeError, TypeError):
             before = stamp.parsed(json.loads(file.read_text(encoding="utf-8")))
         if lost := {n: of for n, of in before.items() if n in now and now[n].forgot(of)}:
