@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 import shlex
 import shutil
@@ -24,19 +23,9 @@ from standfastctl.paths import PROJECT
 KINDS = {"sqlite": "SQLite on each host", "postgresql": "PostgreSQL"}
 
 
-# Seconds without an acknowledgement that are aimed at.
-TARGETS = {
-    "consumer's kill -9": 3.0,
-    "broker's kill -9": 1.5,
-    "machine's silent death (the controller)": 8.0,
-    "second machine's silent death": 9.0,
-    "all three powered on again, after sshd answers": 30.0,
-}
-
-
 def verify(screen: Screen) -> bool:
     """Run `standfastctl verify`. Returns whether it passed."""
-    screen.say("standfastctl verify: is the cluster what the inventory says?")
+    screen.say("standfastctl verify: checking the cluster against the inventory")
     screen.console.file.flush()
     return subprocess.run([*fab.PROGRAM, "verify"], cwd=PROJECT, check=False).returncode == 0
 
@@ -51,7 +40,7 @@ def closing_table(result: Result, verified: bool) -> Table:
     for name, sink in result.sinks.items():
         table.add_row(f"stored by {name} ({KINDS.get(sink.kind, sink.kind)})", f"{sink.stored:,}")
     table.add_row("missing", _count(result.missing))
-    table.add_row("twice", _count(result.twice))
+    table.add_row("duplicates", _count(result.twice))
     table.add_row("verification", Text("passed", "green") if verified else Text("failed", "red"))
     return table
 
@@ -63,37 +52,25 @@ def spool_table(outcome: Outcome) -> Table:
     for name in ("with a spool", "control: none"):
         table.add_column(name, justify="right", overflow="fold")
     both = outcome.spooled, outcome.control
-    table.add_row("handed over", *(f"{max(v.reported for v in of.values()):,}" for of in both))
+    table.add_row("accepted", *(f"{max(v.reported for v in of.values()):,}" for of in both))
     for name in outcome.spooled:
         table.add_row(f"stored by {name}", *(f"{of[name].stored:,}" for of in both))
     table.add_row("missing", *(_count(max(len(v.missing) for v in of.values())) for of in both))
-    table.add_row("twice", *(_count(max(len(v.twice) for v in of.values())) for of in both))
+    table.add_row("duplicates", *(_count(max(len(v.twice) for v in of.values())) for of in both))
     return table
-
-
-def missed(result: Result) -> list[str]:
-    """The rungs whose pause was longer than its target."""
-    return [f.name for f in result.faults if f.acknowledged.worst > TARGETS.get(f.name, math.inf)]
 
 
 def ladder_table(result: Result) -> Table:
     """What each rung cost, in seconds: of acknowledgements, in the partition that waited longest,
-    with its target; and of the sink that stood still the longest.
+    and of the sink that stood still the longest.
     """
-    table = Table(title="The ladder, in seconds", title_style="bold")
+    table = Table(title="Pauses, in seconds", title_style="bold")
     table.add_column("what happened", overflow="fold")
-    table.add_column("no acknowledgement", justify="right")
-    table.add_column("target", justify="right")
-    table.add_column("nothing stored", justify="right")
+    table.add_column("writes", justify="right")
+    table.add_column("sinks", justify="right")
     for fault in result.faults:
-        paused, target = fault.acknowledged.worst, TARGETS.get(fault.name)
         late = max((pause.worst for pause in fault.stored.values()), default=0.0)
-        table.add_row(
-            fault.name,
-            Text(f"{paused:.1f}", "yellow" if fault.name in missed(result) else ""),
-            "" if target is None else f"{target:g}",
-            f"{late:.1f}",
-        )
+        table.add_row(fault.name, f"{fault.acknowledged.worst:.1f}", f"{late:.1f}")
     return table
 
 

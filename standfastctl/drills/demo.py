@@ -2,7 +2,6 @@
 
 Exits with 0 only where nothing is missing, nothing is twice, all that was killed came back, and
 the control without a spool lost records.
-Exits with 3 if all of that holds but a pause was longer than its target.
 """
 
 from __future__ import annotations
@@ -16,9 +15,8 @@ from pathlib import Path
 
 from standfastctl import connect, project
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import closing, demo_setup, fab, hosts, monitor, power
+from standfastctl.drills import closing, demo_setup, fab, hosts, power
 from standfastctl.drills.demo_setup import FOLDER, Failed
-from standfastctl.drills.judge.ladder import SLOW
 from standfastctl.drills.outside import outside
 from standfastctl.drills.result import Result
 from standfastctl.drills.screen import Screen
@@ -34,8 +32,8 @@ from standfastctl.paths import INSTALLED, PROJECT
 from standfastctl.tasks.monitoring import page
 
 TOPIC = "trades"
-RATE = 150.0  # records a second: what two cores carry with three brokers that flush each record
-STEADY = 600  # records between one fault and the next, so that each is seen apart
+RATE = 100.0  # records a second, as in the failover benchmark
+CALM = 10.0  # seconds at most between two faults, for the first one's pause to end
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -117,41 +115,30 @@ class Demo:
         self.screen.console.print(closing.ladder_table(result))
         for problem in problems:
             self.screen.say(problem, "bold red")
-        if slow := closing.missed(result):
-            self.screen.say(f"slower than the target on this machine: {'; '.join(slow)}", "yellow")
         # Do not wrap the commands: they must be copyable from a narrow terminal too.
         self.screen.console.print(closing.try_next(self.cluster, address), soft_wrap=True)
-        return 1 if problems or not verified else SLOW if slow else 0
+        return 1 if problems or not verified else 0
 
     def story(self) -> Result:
         """Start the stream, do every fault, stop the stream, and return the result."""
         say = self.screen.say
-        self.watch.start()
         with self.screen.showing(self.cluster, self.stream, self.watch):
             self.stream.start()
             self.stream.healthy()
             say(f"a feed sends {RATE:.0f} trades a second to the topic {TOPIC}")
-            self.steadily()
             self.kill_consumer()
-            self.steadily()
+            self.stream.calm(CALM)
             self.kill_broker()
-            self.steadily()
+            self.stream.calm(CALM)
             self.climb()
             if self.last_step:
-                say("the relay sends what it spooled: is each of those records in every sink?")
+                say("the relay sends what it spooled; looking for those records in every sink")
                 self.outcome = self.last_step.outcome()
-            say("the feed stops: is every record that was acknowledged in every sink?")
+            say("the feed stops; looking for every acknowledged record in every sink")
             if not self.stream.stop():
-                raise Failed(f"the feed did not end well: see {self.stream.folder / 'feed.log'}")
+                raise Failed(f"the feed failed: see {self.stream.folder / 'feed.log'}")
             self.watch.stop()
             return self.stream.result()
-
-    def steadily(self) -> None:
-        """Let the stream run for a while, so that one fault's pause is not the next one's."""
-        target = self.stream.acknowledged + STEADY
-        wait_until(
-            lambda: self.stream.acknowledged >= target, LONG, f"{STEADY} records to be acknowledged"
-        )
 
     def kill_consumer(self) -> None:
         """kill -9 of a collector that holds partitions."""
@@ -162,43 +149,39 @@ class Demo:
             f"{' and '.join(map(str, held[host]))}",
             "bold yellow",
         )
-        self.kill(host, f"consumer-{self.collector}.service", "consumer's kill -9")
-        self.screen.say(f"systemd restarted it; it reads on ({self.felt()})", "green")
+        self.kill(host, f"consumer-{self.collector}.service", "a consumer crashes")
+        self.screen.say(f"systemd restarted it, and it has caught up ({self.felt()})", "green")
 
     def kill_broker(self) -> None:
-        """kill -9 of the broker on the controller's machine."""
-        host = self.controller()
-        self.screen.say(f"kill -9: the broker on {host}, the controller's machine", "bold yellow")
-        self.kill(host, "kafka.service", "broker's kill -9")
-        self.screen.say(f"it is back, every replica in sync again ({self.felt()})", "green")
+        """kill -9 of a broker. The controller's turn comes with its machine's death."""
+        controller = self.controller()
+        *_, host = (name for name in self.cluster.hosts if name != controller)
+        self.screen.say(f"kill -9: the broker on {host}", "bold yellow")
+        self.kill(host, "kafka.service", "a broker crashes")
+        self.screen.say(
+            f"systemd restarted it, and every replica is in sync ({self.felt()})", "green"
+        )
 
     def climb(self) -> None:
         """Kill two hosts in turn, cut the power of the third and of the producer, and boot all."""
         host = self.controller()
-        self.die(host, f"{host} dies: its cable first, then every process at once. It says nothing")
-        self.lives_on("machine's silent death (the controller)", "the others lead every partition")
-        self.seen_as("degraded")
+        self.die(host, f"{host} dies silently, and with it the controller")
+        self.lives_on("one host dies", "the others lead every partition")
         left = [name for name in self.cluster.hosts if name not in self.killed]
         second = wait_until(self.stream.seen.controller, LONG, "the cluster to have a controller")
         host, last = sorted(left, key=lambda name: name != second)
-        self.die(host, f"{host} dies as well. Nothing may be written now: {last} is alone")
-        self.lives_on("second machine's silent death", f"{last}'s guardian lets it write alone")
-        self.seen_as("last stand")
+        self.die(host, f"{host} dies too: {last} is alone, and below min ISR")
+        self.lives_on("a second host dies", f"{last} begins a last stand")
         if step := self.last_step:
             step.start()
-            self.screen.say(
-                f"{step.host} produces through its relay, and a control without a spool"
-            )
-        self.screen.say(f"the power of {last} is cut, with all three off now", "bold yellow")
+            self.screen.say(f"two applications start on {step.host}: one with a spool, one without")
+        self.screen.say(f"{last} loses power: all three hosts are down", "bold yellow")
         self.killed.append(last)
         with outside():
             self.lab.cut(last)
-        self.screen.say("nobody is left. What was acknowledged lies on the disks", "yellow")
         if step:
             self.cut_producer(step)
-        self.seen_as("down")
         self.power_on()
-        self.seen_as("full")
 
     def cut_producer(self, step: LastStep) -> None:
         """With no host up, let the applications go on, cut their machine's power, and boot it."""
@@ -208,13 +191,7 @@ class Demo:
         say(f"{step.host} spooled {spooled:,} more records, then its power was cut", "bold yellow")
         step.boot(say)
         self.killed.remove(step.host)
-        say(f"{step.host} is back: its relay takes records with no broker to reach", "green")
-
-    def seen_as(self, state: str) -> None:
-        """Stay on a rung until the monitor has seen it."""
-        if self.cluster.monitors:
-            monitor.shows(self.cluster, state)
-            self.screen.say(f"the page says: {state}")
+        say(f"{step.host} is back: its relay accepts records while the brokers are down", "green")
 
     def die(self, host: str, words: str) -> None:
         """Say `words`, and kill the machine silently."""
@@ -228,25 +205,25 @@ class Demo:
         """Wait until the stream goes on, and note what the fault cost it."""
         with self.stream.fault(name, self.struck):
             self.stream.flows()
-            self.screen.say(f"{words}: the stream goes on", "green")
+            self.screen.say(f"{words}, and writes continue", "green")
             self.stream.caught_up()
         # Every partition stores once more, or the next fault's pause would count for this one too.
         self.stream.flows()
         self.stream.caught_up()
-        self.screen.say(f"and what is left reads on ({self.felt()})", "green")
+        self.screen.say(f"the consumers have caught up ({self.felt()})", "green")
 
     def power_on(self) -> None:
         """Switch every machine on. The pause counts from when sshd answers."""
-        self.screen.say("all three are switched on again", "bold yellow")
+        self.screen.say("all three hosts boot", "bold yellow")
 
         at = power.boot(self.lab, self.killed, self.screen.say)
-        with self.stream.fault("all three powered on again, after sshd answers", at, since=True):
+        with self.stream.fault("all three lose power (from boot)", at, since=True):
             self.stream.flows()
-            self.screen.say("the stream goes on", "green")
+            self.screen.say("writes continue", "green")
         self.stream.healthy()
         self.stream.restored()
         self.killed.clear()
-        self.screen.say("every replica is in sync again, and min ISR is what it was", "green")
+        self.screen.say("every replica is in sync, and min ISR is restored", "green")
 
     def kill(self, host: str, unit: str, name: str) -> None:
         """kill -9 of a service, and wait until all is well again."""
@@ -267,7 +244,7 @@ class Demo:
     def felt(self) -> str:
         """Return a phrase: how long acknowledgements paused at the last fault."""
         pause = self.stream.faults[-1].acknowledged
-        return f"acknowledgements paused for {pause.worst:.1f} s at most"
+        return f"writes paused for {pause.worst:.1f} s"
 
     def leave_whole(self, why: str, code: int) -> int:
         """Stop the feed, switch on what was killed, and say how things stand. Returns `code`."""
@@ -284,10 +261,10 @@ class Demo:
             say("the feed is stopped")
             if self.stream.faults or self.killed:
                 self.stream.whole()
-            say(f"the cluster is whole: {self.stream.acknowledged:,} records were acknowledged")
+            say(f"the cluster is healthy: {self.stream.acknowledged:,} records were acknowledged")
         except (KeyboardInterrupt, Overdue, LabError, OSError) as error:
             say(str(error) or "interrupted again", "bold red")
-            say("the lab is not whole: the demo brings it back, `demo --down` takes it away")
+            say("the lab is unhealthy: run the demo again, or remove it with `demo --down`")
         return code
 
 

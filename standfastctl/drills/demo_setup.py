@@ -57,7 +57,7 @@ def install_tools() -> None:
 
 
 def build(screen: Screen) -> None:
-    """Build the archives and the lab, both at once. Raises Failed."""
+    """Build the archives and the lab at once; Java is installed once for all. Raises Failed."""
 
     def one(what: str, name: str, *words: str) -> None:
         log = FOLDER / f"{name}.log"
@@ -75,7 +75,7 @@ def build(screen: Screen) -> None:
 
     with screen.doing("Building the archives and the hosts"), ThreadPoolExecutor() as pool:
         archives = pool.submit(one, "the archives", "archives")
-        for future in archives, pool.submit(one, "the hosts", "lab", "up"):
+        for future in archives, pool.submit(one, "the hosts", "lab", "up", "--bare"):
             future.result()
 
 
@@ -87,7 +87,7 @@ def deploy(screen: Screen, cluster: Cluster) -> None:
         if done.code:
             raise Failed(f"the deploy: {_last_words(log)}")
     if "next: standfastctl roll" in done.text:
-        with screen.doing("Making live what was staged: standfastctl roll"):
+        with screen.doing("Applying the staged changes: standfastctl roll"):
             rolled = fab.roll(cluster.path)
         if rolled.code:
             raise Failed(f"the roll: {rolled.text.strip().splitlines()[-1]}")

@@ -1,4 +1,4 @@
-"""What a person sees of a running drill: live on a terminal, a line now and then elsewhere."""
+"""What a person sees of a running drill: live on a terminal, a line for each event elsewhere."""
 
 from __future__ import annotations
 
@@ -17,7 +17,6 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.watch import Watch
 
-PLAIN_SECONDS = 5.0
 DRAW_SECONDS = 0.25
 WIDE = 160  # columns, where there is no terminal
 LONG = 1.0  # a pause of so many seconds is worth a colour
@@ -63,22 +62,20 @@ class Screen:
         with self.console.status(Text(f"{what} …")) if self.live else nullcontext() as status:
 
             def at(detail: str) -> None:
-                if self.live and status is not None:
+                if status is not None:
                     status.update(Text(f"{what}: {detail[: self.console.width - len(what) - 8]}"))
-                else:
-                    self.say(f"  {detail}")
 
             yield at
         self.say(f"{what}: done in {time.monotonic() - began:.1f} s", "green")
 
     @contextmanager
     def showing(self, cluster: Cluster, stream: Stream, watch: Watch) -> Iterator[None]:
-        """Draw the stream until the block ends."""
-        view = _View(cluster, stream, watch)
+        """Draw the stream until the block ends, if there is a terminal."""
         if not self.live:
-            with _every(PLAIN_SECONDS, lambda: self.say(view.line())):
-                yield
+            yield
             return
+        watch.start()
+        view = _View(cluster, stream, watch)
         with (
             Live(view.table(), console=self.console, auto_refresh=False, transient=True) as live,
             _every(DRAW_SECONDS, lambda: self._update(live, view.table())),
@@ -109,7 +106,7 @@ def _every(seconds: float, draw: Callable[[], None]) -> Iterator[None]:
 
 
 class _View:
-    """The stream and its cluster as a table, or as one line."""
+    """The stream and its cluster as a table."""
 
     def __init__(self, cluster: Cluster, stream: Stream, watch: Watch) -> None:
         self.cluster, self.stream, self.watch = cluster, stream, watch
@@ -120,14 +117,6 @@ class _View:
             name: self.stream.history.below(positions.get(name, {}))
             for name in self.stream.collectors
         }
-
-    def line(self) -> str:
-        acknowledged = self.stream.look()
-        stored = ", ".join(f"{count:,} in {name}" for name, count in self.stored().items())
-        return (
-            f"{acknowledged:,} acknowledged; stored: {stored}; "
-            f"pause {self.stream.silence():.1f} s, longest {self.stream.history.longest:.1f} s"
-        )
 
     def table(self) -> RenderableType:
         acknowledged = self.stream.look()

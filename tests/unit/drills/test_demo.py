@@ -53,7 +53,7 @@ def test_the_table_says_what_became_of_every_record(width: int) -> None:
     found = rows(shown(closing_table(result(), verified=True), width))
     assert found["sent"] == found["acknowledged"] == "12,345"
     assert found["stored by collector (SQLite on each host)"] == "12,345"
-    assert (found["missing"], found["twice"]) == ("0", "0")
+    assert (found["missing"], found["duplicates"]) == ("0", "0")
     assert found["verification"] == "passed"
 
 
@@ -61,7 +61,7 @@ def test_the_table_says_what_became_of_every_record(width: int) -> None:
 def test_the_ladder_shows_what_each_fault_cost(width: int) -> None:
     text = shown(ladder_table(result()), width)
     cells = [line.split("│")[1:-1] for line in text.splitlines() if line.startswith("│")]
-    assert [cell.strip() for cell in cells[0]][1:] == ["7.4", "8", "9.2"]
+    assert [cell.strip() for cell in cells[0]][1:] == ["7.4", "9.2"]
 
 
 def test_the_table_does_not_hide_what_is_missing() -> None:

@@ -63,10 +63,10 @@ def test_the_demo_shows_both_counts():
     text = shown(spool_table(Outcome({"archive": GOOD}, {"archive": LOSSY})))
     rows = [line.split("│")[1:-1] for line in text.splitlines() if line.startswith("│")]
     assert [[cell.strip() for cell in row] for row in rows] == [
-        ["handed over", "3", "3"],
+        ["accepted", "3", "3"],
         ["stored by archive", "3", "1"],
         ["missing", "0", "2"],
-        ["twice", "0", "0"],
+        ["duplicates", "0", "0"],
     ]
 
 
