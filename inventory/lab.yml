@@ -1,5 +1,5 @@
 # The lab: three hosts, two witnesses, a database and a producer on this machine. `make lab-up` builds them.
-# docs/inventory.md explains every key.
+# docs/reference/inventory.md explains every key.
 name: lab
 lab: standfast
 hardened: kafka2  # locked down like a company's machine: standfastctl/lab/hardened.py

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 #
-# A full inventory, with comments. `standfastctl init` writes a short one; docs/inventory.md lists every
+# A full inventory, with comments. `standfastctl init` writes a short one; docs/reference/inventory.md lists every
 # key's type and default. To start from this file, copy it to inventory/production.yml, edit it, and run
 #   standfastctl --inventory inventory/production.yml preflight     (then deploy, then verify)
 # Relative paths start at the project folder, the one above inventory/.
@@ -51,7 +51,7 @@ hosts:
     # disk: 400GB         # if it differs from promise.disk
     # names: [kafka1.example.com]    # DNS names for its certificate; default: kafka1
     # Where clients in a second network reach its broker, as through a NAT that forwards to
-    # ports.kafka_external (docs/networks.md). Set it on every host or on none.
+    # ports.kafka_external (docs/start/networks.md). Set it on every host or on none.
     # external: kafka.example.net:19091
     # A command that powers the machine off, and exits 0 only once it is off. `standfastctl last-stand`
     # and `standfastctl replace` run it on the control node. Without one you confirm that the machine is
@@ -68,7 +68,7 @@ witnesses:
   witness1: {address: 10.0.0.14, voter_id: 4}
   witness2: {address: 10.0.0.15, voter_id: 5}
 
-# A machine for Prometheus, Alertmanager and the status page (docs/monitoring.md). If you have your own
+# A machine for Prometheus, Alertmanager and the status page (docs/operate/monitoring.md). If you have your own
 # Prometheus, leave this out and use `standfastctl scrape-config`.
 # monitors:
 #   monitor1:
@@ -94,7 +94,7 @@ ports:
   # controller: 9093        # with KRaft: the controllers' listener
   # controller_agent: 9143
 
-# The machines admit each other and these networks or addresses, and nothing else (docs/firewall.md).
+# The machines admit each other and these networks or addresses, and nothing else (docs/operate/firewall.md).
 # A deploy that would lock out the control node is refused.
 firewall:
   controllers: [10.0.9.0/24]      # where standfastctl runs, or its jump host: SSH, Kafka, voters, metrics
@@ -107,7 +107,7 @@ firewall:
   #   8000-8010/udp: [10.0.8.0/24]
   #   vrrp: [10.0.0.0/24]
 
-# `settings` overrides or adds to what Standfast sets (docs/settings.md), under the full property names.
+# `settings` overrides or adds to what Standfast sets (docs/reference/settings.md), under the full property names.
 # Unknown names are refused, and so are values that could lose data (see accept_risk below).
 kafka:
   heap: 4G                                  # leave most of the memory to the page cache
@@ -138,7 +138,7 @@ topics:
   # A small topic that is kept for long, or for ever: the disk check counts its size, not its days.
   # rates: {partitions: 1, size: 100MB, settings: {cleanup.policy: compact}}
 
-# Where collectors write: your PostgreSQL, with a database that this user owns (docs/sinks.md).
+# Where collectors write: your PostgreSQL, with a database that this user owns (docs/develop/sinks.md).
 # `kind: sqlite`, a file on each host, is for labs; elsewhere it needs accept_risk.
 sinks:
   warehouse:
@@ -181,7 +181,7 @@ consumers:
     # settings: {}     # as above; STANDFAST_CONSUMER has the path of the resulting file
 
 # Your clients on other machines. Each may do only what its entry says. `standfastctl identity billing`
-# issues the key and certificate (docs/security.md).
+# issues the key and certificate (docs/operate/security.md).
 applications:
   billing:
     reads: [trades]
@@ -192,7 +192,7 @@ applications:
     # Limits on each broker: bytes per second, and percent of one thread's time. These are the defaults,
     # for scripts too. The feed and the collectors have no quota.
     # quota: {writes: 10MB, reads: 50MB, requests: 200}
-  # Kafka Streams with application.id=counts. A final * makes a prefix (docs/applications.md).
+  # Kafka Streams with application.id=counts. A final * makes a prefix (docs/develop/applications.md).
   # counts: {reads: [trades], writes: [agg-*], creates: [counts-*], transactional: counts-, size: 5GB}
   # Metadata and consumer lag, but no records.
   # dashboard: {observes: ["*"]}
@@ -200,7 +200,7 @@ applications:
   # legacy: {reads: [trades], password_file: inventory/secrets/legacy.password}
 
 # Machines of your applications that get the relay: it takes records over HTTP, and spools them on the
-# local disk while the cluster is down (docs/producers.md). Their firewall and settings are left alone.
+# local disk while the cluster is down (docs/operate/producers.md). Their firewall and settings are left alone.
 # producers:
 #   app1:
 #     address: 10.0.1.31
@@ -208,7 +208,7 @@ applications:
 #     spool: 1GB                # the default, for each topic
 #     listen: 127.0.0.1:8470    # the default; or unix:/run/standfast/relay/relay.sock
 
-# Where each machine sends its alarms (docs/monitoring.md#alarms): a command or a webhook. The command
+# Where each machine sends its alarms (docs/operate/monitoring.md#alarms): a command or a webhook. The command
 # must exist on every machine, runs as standfast-alert, and gets the message as its last argument. The
 # webhook gets JSON with a `text` field; on the machines its URL is not readable by other users. Without
 # this key, alarms reach only the journal and `standfastctl status`.
@@ -217,9 +217,9 @@ alert:
   # webhook: https://hooks.example.com/services/T000/B000/secret     # or https://USER:PASSWORD@…
   # proxy: http://proxy.example.com:3128      # for the webhook, or as the command's http_proxy and https_proxy
 
-# Mutual TLS on every connection, and ACLs that deny what this inventory does not allow (docs/security.md).
+# Mutual TLS on every connection, and ACLs that deny what this inventory does not allow (docs/operate/security.md).
 # The first deploy creates the `authority` folder on the control node: keep it secret, and keep a copy
-# (docs/certificates.md). A cluster without TLS needs `security` under accept_risk; `standfastctl secure`
+# (docs/operate/certificates.md). A cluster without TLS needs `security` under accept_risk; `standfastctl secure`
 # moves it to TLS while it runs.
 security:
   authority: inventory/secrets/authority

@@ -52,5 +52,5 @@ def _lacking(given: Mapping[str, list[str]], needed: Mapping[str, str]) -> str:
             words.append(f"--{option}={','.join(all_of)}")
     return (
         "is not in the bundle that Standfast was installed from. On a machine with a network run "
-        f"`{shlex.join(words)}`, and install that file here (docs/offline.md)"
+        f"`{shlex.join(words)}`, and install that file here (docs/start/offline.md)"
     )

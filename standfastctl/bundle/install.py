@@ -120,7 +120,9 @@ def _fill(folder: Path, bundle: ZipFile, wheels: list[str], shared: bool) -> Non
     )
     if trial.returncode:
         reason = trial.stderr.strip().rpartition("\n")[2]
-        raise Refused(f"its libraries do not load ({reason}): see docs/offline.md#requirements")
+        raise Refused(
+            f"its libraries do not load ({reason}): see docs/start/offline.md#requirements"
+        )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What is generated from the commands: the help, the shell's completions and docs/commands.md."""
+"""What is generated from the commands: the help, the shell's completions and commands.md."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def of_command(name: str) -> str:
 
 
 def page() -> str:
-    """Return docs/commands.md."""
+    """Return docs/reference/commands.md."""
     parts = [HEAD.rstrip()]
     for group in Group:
         rows = ((f"[`{name}`](#{name})", _texts(name)[0]) for name in _of(group))

@@ -8,7 +8,7 @@ last-stand:
   means: a single broker takes all writes; in a cluster of more than three, some partitions are written with their only live replica
   after: 1.2 s
   by: guardian
-  do: "[power the other hosts on](two-in-the-morning.md#2-one-replica-takes-the-writes)"
+  do: "[power the other hosts on](operate/two-in-the-morning.md#2-one-replica-takes-the-writes)"
 min-isr-lowered:
   means: another broker is back, but some topics still take writes with a single replica
   after: at once
@@ -30,75 +30,75 @@ unsupported-feature:
   means: somebody raised `eligible.leader.replicas.version` or `kraft.version`, as `kafka-features.sh upgrade` does
   after: at once
   by: guardian
-  do: "[disable the first again; the second cannot be lowered](kraft.md#features-that-must-stay-off)"
+  do: "[disable the first again; the second cannot be lowered](start/kraft.md#features-that-must-stay-off)"
 gate-kafka:
   means: the start gate holds a broker back, because it would lead with a damaged replica
   after: a minute after the start at most
   by: gate
-  do: "[start the other brokers first](operations.md#start-gate)"
+  do: "[start the other brokers first](operate/operations.md#start-gate)"
 mended-kafka:
-  means: a broker found damaged replicas or [an older disk](older-disks.md) at its start, and is fetching what it lacks
+  means: a broker found damaged replicas or [an older disk](operate/older-disks.md) at its start, and is fetching what it lacks
   after: the start
   by: gate
-  do: check the host's disk; see [what was moved aside](operations.md#start-gate)
+  do: check the host's disk; see [what was moved aside](operate/operations.md#start-gate)
 older-disk:
   means: a running server's disk and the quorum are of different times, as after a snapshot; the server was killed, so that its start gate repairs that
   after: 5 s
   by: probe
-  do: it restarts by itself; run `standfastctl status`, and see [older disks](older-disks.md)
+  do: it restarts by itself; run `standfastctl status`, and see [older disks](operate/older-disks.md)
 salvage:
   means: a leader lacks acknowledged records, which a starting broker has kept instead of discarding them
   after: the start
   by: gate, then probe
-  do: "`standfastctl salvage` lists them, and [sends them again](older-disks.md#salvage)"
+  do: "`standfastctl salvage` lists them, and [sends them again](operate/older-disks.md#salvage)"
 truncated:
   means: a running broker discarded committed records, because its leader lacks them
   after: 5 s
   by: probe
-  do: "[`standfastctl salvage`](older-disks.md#salvage) shows what is left of them; then run `standfastctl audit`"
+  do: "[`standfastctl salvage`](operate/older-disks.md#salvage) shows what is left of them; then run `standfastctl audit`"
 rollback:
   means: the quorum has gone back in time, because most voters came back with older disks
   after: 5 s
   by: probe
-  do: "[put the newer disks back, or accept the loss](older-disks.md#most-disks-are-older)"
+  do: "[put the newer disks back, or accept the loss](operate/older-disks.md#most-disks-are-older)"
 gate-zookeeper:
   only: zookeeper
   means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter
   after: a minute after the start at most
   by: gate
-  do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
+  do: "[start the other voters first](operate/operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-kafka-controller:
   only: kraft
   means: the start gate holds back a KRaft controller whose data are damaged or unformatted, or replaced its data; or a last stand excluded the controller
   after: a minute after the start at most
   by: gate
-  do: "[start the other voters first](operations.md#start-gate); after a last stand, `standfastctl rejoin`"
+  do: "[start the other voters first](operate/operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-clock:
   means: the start gate holds a broker back, because by its host's clock retention would delete records too early
   after: the start
   by: gate
-  do: "[set the clock](operations.md#start-gate)"
+  do: "[set the clock](operate/operations.md#start-gate)"
 ensemble:
   means: "`standfastctl last-stand` narrowed the quorum; the alarm ends when the quorum matches the inventory again"
   after: at once
   by: the operator's command
-  do: "[bring the other machines back](two-in-the-morning.md#5-rejoin-the-others)"
+  do: "[bring the other machines back](operate/two-in-the-morning.md#5-rejoin-the-others)"
   rule: standfast_ensemble_narrowed{$cluster} == 1  # the alarm is sent once, and may last for days
 no-quorum:
   means: the voters have no quorum, so no leader can be elected and no metadata can change
   after: 1 min
   by: probe
-  do: run `standfastctl status`; [power voters on](two-in-the-morning.md#3-writes-fail)
+  do: run `standfastctl status`; [power voters on](operate/two-in-the-morning.md#3-writes-fail)
 away-HOST:
   means: a machine is down, or its broker or voter does not answer or is cut off from the others; one more failure may stop writes
   after: 3 min
   by: probe
-  do: "[power it on](two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, `standfastctl status` names the journal to read there"
+  do: "[power it on](operate/two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, `standfastctl status` names the journal to read there"
 partitions-offline:
   means: partitions have no leader, outside a last stand
   after: 1 min
   by: probe
-  do: "[power on a host of their ISR](two-in-the-morning.md#6-partitions-without-a-leader)"
+  do: "[power on a host of their ISR](operate/two-in-the-morning.md#6-partitions-without-a-leader)"
 under-min-isr:
   means: partitions have fewer in-sync replicas than `min.insync.replicas`, outside a last stand
   after: 3 min
@@ -145,12 +145,12 @@ unsafe-topics:
   means: an application created a topic with too few replicas, with one on an unknown broker, or with another min ISR, flush or election setting than the brokers'; the probe checks each minute
   after: 10 s
   by: probe
-  do: "`standfastctl deploy` repairs it; then [fix the application's settings](applications.md#topics-that-an-application-creates)"
+  do: "`standfastctl deploy` repairs it; then [fix the application's settings](develop/applications.md#topics-that-an-application-creates)"
 outgrown:
   means: a topic, or an application's own topics, take more of a host's disk than their `size`; nothing is deleted, but the disk check no longer holds
   after: 10 min
   by: probe
-  do: "raise the [`size`](applications.md#small-topics-kept-for-long), then `standfastctl deploy` and `standfastctl roll`"
+  do: "raise the [`size`](develop/applications.md#small-topics-kept-for-long), then `standfastctl deploy` and `standfastctl roll`"
 dead-letters:
   means: records that the sink rejects went to the dead-letter topic, each with the reason
   after: at once
@@ -190,12 +190,12 @@ damaged-TOPIC:
   means: a consumer met a corrupt record on the partition's leader, and waits there
   after: at once
   by: collector
-  do: "[check that broker's whole log](operations.md#check-every-segment)"
+  do: "[check that broker's whole log](operate/operations.md#check-every-segment)"
 conflict-TOPIC:
   means: a record arrived with other content than the sink has for its offset, or for its feed's number; both are kept
   after: at once
   by: collector
-  do: the second record at an offset is in the sink's table `conflicts`, and not in `events`. After a rescue both are real records, and `standfastctl refill --conflicts` [keeps both](sinks.md#changed-and-stray-rows). For a feed's number, look for a program that [forwards records](sinks.md#forward-records) with their headers
+  do: the second record at an offset is in the sink's table `conflicts`, and not in `events`. After a rescue both are real records, and `standfastctl refill --conflicts` [keeps both](develop/sinks.md#changed-and-stray-rows). For a feed's number, look for a program that [forwards records](develop/sinks.md#forward-records) with their headers
 anew-TOPIC:
   means: a topic was deleted and created again
   after: 5 s at most
@@ -225,12 +225,12 @@ spool-full-TOPIC:
   means: a relay's spool is 80% full; at 100% the relay refuses new records
   after: at once
   by: alert service
-  do: "[restore writes, or enlarge the spool](two-in-the-morning.md#records-wait-on-a-producer)"
+  do: "[restore writes, or enlarge the spool](operate/two-in-the-morning.md#records-wait-on-a-producer)"
 spool-loss-TOPIC:
   means: a relay set aside records that Kafka will never take, or found records damaged on its disk; the others are sent
   after: at once
   by: alert service
-  do: "`standfastctl audit` names them; [resend and dismiss them](sinks.md#audit-from-spool-to-sink)"
+  do: "`standfastctl audit` names them; [resend and dismiss them](develop/sinks.md#audit-from-spool-to-sink)"
 undelivered-HOST:
   means: a machine cannot deliver its alarms to the inventory's `alert`; a monitor sends this one for it
   after: the third failed attempt, 15 s
@@ -373,7 +373,7 @@ audit-failed:
   means: the last audit found records missing or changed in a sink, or damaged in a spool, or could not read a sink, the log or a producer's spool
   after: 30 s
   by: Prometheus
-  do: "run `standfastctl audit`, and follow its `next:`; [refill](sinks.md#refill) while Kafka still has the records"
+  do: "run `standfastctl audit`, and follow its `next:`; [refill](develop/sinks.md#refill) while Kafka still has the records"
   rule: >-
     count by (collector) (standfast_audit_good{$cluster, $collectors} == 0
       and topk by (collector) (1, standfast_audit_timestamp_seconds{$cluster}))

@@ -29,7 +29,9 @@ def is_address(name: str) -> bool:
 def _host(text: str) -> str:
     """Return a DNS name in lower case, or an IPv4 address."""
     if ":" in text:
-        raise ValueError("must have no port, and be no IPv6 address (docs/unsupported.md#ipv6)")
+        raise ValueError(
+            "must have no port, and be no IPv6 address (docs/start/unsupported.md#ipv6)"
+        )
     if is_address(text):
         try:
             return str(TypeAdapter(fields.Address).validate_python(text))
@@ -45,7 +47,7 @@ def _host(text: str) -> str:
 def _endpoint(text: str) -> str:
     host, _, port = text.rpartition(":")
     if text.count(":") > 1 and "/" not in text:
-        raise ValueError(f"must be {ENDPOINT}, and not IPv6 (docs/unsupported.md#ipv6)")
+        raise ValueError(f"must be {ENDPOINT}, and not IPv6 (docs/start/unsupported.md#ipv6)")
     if not host or "/" in host or not _is_port(port):
         raise ValueError(f"must be {ENDPOINT}")
     return f"{_host(host)}:{int(port)}"

@@ -19,8 +19,8 @@ def files() -> dict[Path, str]:
     inventory = schema()
     return {
         HOME / "inventory/schema.json": json.dumps(inventory, indent=1) + "\n",
-        HOME / "docs/inventory.md": inventory_page.text(inventory),
-        HOME / "docs/commands.md": usage.page(),
+        HOME / "docs/reference/inventory.md": inventory_page.text(inventory),
+        HOME / "docs/reference/commands.md": usage.page(),
         settings.TARGET: settings.text(),
         **monitoring.files(),
     }

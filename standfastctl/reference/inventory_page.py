@@ -1,4 +1,4 @@
-"""docs/inventory.md: the inventory's schema as tables."""
+"""docs/reference/inventory.md: the inventory's schema as tables."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ HEAD = """\
      standfastctl/reference/keys.yml. Edit those. -->
 
 An inventory is one YAML file that describes a cluster. `standfastctl init` writes a short one, and
-[production.example.yml](../inventory/production.example.yml) is a full, commented one. Every
+[production.example.yml](../../inventory/production.example.yml) is a full, commented one. Every
 command validates the whole file before it contacts a host, and reports all errors at once.
 
 - A relative **path** starts at the project folder, the one above `inventory/`.
@@ -23,7 +23,7 @@ command validates the whole file before it contacts a host, and reports all erro
 - Only `true` and `false` are booleans. Unknown and duplicate keys are errors.
 
 For completion and checks in an editor that uses the YAML language server, put
-[schema.json](../inventory/schema.json) beside the inventory, and make this its first line:
+[schema.json](../../inventory/schema.json) beside the inventory, and make this its first line:
 
 ```yaml
 # yaml-language-server: $schema=schema.json

@@ -1,4 +1,4 @@
-# The description of every inventory key, by its class in the model, in the order of docs/inventory.md.
+# The description of every inventory key, by its class in the model, in the order of docs/reference/inventory.md.
 # Types, ranges and literal defaults come from the model. End with "Default: …" for one that it cannot state.
 # After a change: python -m standfastctl.reference
 
@@ -9,7 +9,7 @@ Inventory:
   hosts: The machines that run a broker and the consumers, by host name; at least three.
   witnesses: Machines that run only a voter, by host name. The number of all voters must be odd.
   kafka: The brokers' heap, release and settings.
-  metadata: Where Kafka keeps its metadata. `zookeeper` needs Kafka 3; `kraft` needs Kafka 4 and `security`. `kraft` beside the section `zookeeper` asks for a [migration](migration.md), the only way to change it.
+  metadata: Where Kafka keeps its metadata. `zookeeper` needs Kafka 3; `kraft` needs Kafka 4 and `security`. `kraft` beside the section `zookeeper` asks for a [migration](../operate/migration.md), the only way to change it.
   zookeeper: "With ZooKeeper, which requires it: the voters' heap, release and settings."
   controller: "With KRaft: the controllers' heap and settings."
   ports: TCP ports, the same on every machine.

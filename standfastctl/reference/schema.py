@@ -22,7 +22,7 @@ from standfastctl.cluster.sizes import show_size
 
 Schema = dict[str, Any]
 KEYS = Path(__file__).with_name("keys.yml")
-# A `title` is the type's name in docs/inventory.md.
+# A `title` is the type's name in docs/reference/inventory.md.
 PLAIN: dict[object, Schema] = {
     str: {"type": "string"},
     int: {"type": "integer"},

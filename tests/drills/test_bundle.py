@@ -1,4 +1,4 @@
-"""A site without a network, on a lab of its own: the commands of docs/offline.md, from the page."""
+"""A site without a network, on a lab of its own: the commands of docs/start/offline.md."""
 
 import re
 import shlex
@@ -12,7 +12,7 @@ from standfastctl.drills.outside import outside
 from tests.unit.wheel_base import ROOT
 
 pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
-PAGE = (ROOT / "docs/offline.md").read_text()
+PAGE = (ROOT / "docs/start/offline.md").read_text()
 _, FIRST, UPDATE = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 # No program of Standfast's on the hosts has it.
 REQUIREMENTS = re.search(r"(?ms)^idna==.*?[^\\]\n", (ROOT / "requirements.lock").read_text())[0]

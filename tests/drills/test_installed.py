@@ -1,6 +1,6 @@
 """Standfast as pipx installs it, for a user who is not root and has neither Maven nor Java.
 
-The commands are those of docs/getting-started.md, read from the page. The lab's network has no way
+The commands are read from docs/start/getting-started.md. The lab's network has no way
 out, so what downloads runs outside it: the installation, and the build of the archives.
 """
 
@@ -21,7 +21,7 @@ from tests.drills.conftest import anew
 from tests.unit.wheel_base import ROOT, copy_checkout
 
 pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
-PAGE = (ROOT / "docs/getting-started.md").read_text()
+PAGE = (ROOT / "docs/start/getting-started.md").read_text()
 INSTALL, INIT, *STEPS = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 INHERITED = re.compile(r"(?i)PIP_.*|SSL_CERT_.*|.*_CA_BUNDLE|.*_PROXY|STANDFAST_MAVEN_.*|LANG")
 PYTHON = "~/pipx/venvs/standfastctl/bin/python"

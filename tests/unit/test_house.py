@@ -1,4 +1,4 @@
-"""Which folder may import which, as docs/architecture.md says it ("The house")."""
+"""Which folder may import which, as docs/internals/architecture.md says it ("The house")."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 from tests.unit import inventory_base
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = (ROOT / "docs/architecture.md").read_text("utf-8")
+PAGE = (ROOT / "docs/internals/architecture.md").read_text("utf-8")
 HOUSE = PAGE.partition("\n## The house\n")[2].partition("\n### ")[0]
 ROWS = [row.split("|")[1:-1] for row in re.findall(r"^\| `.*", HOUSE, re.MULTILINE)]
 PLACES = [Path(row[0].strip(" `")) for row in ROWS]
@@ -100,7 +100,7 @@ def test_every_import_is_one_that_the_page_allows() -> None:
         for imported in imports(path)
         if not may_import(module, imported) and path not in ALIASES
     }
-    assert wrong == set(), 'see "The house" in docs/architecture.md'
+    assert wrong == set(), 'see "The house" in docs/internals/architecture.md'
 
 
 @pytest.mark.parametrize(

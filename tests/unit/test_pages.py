@@ -15,7 +15,7 @@ PAGES = [
 ]
 LINK = re.compile(r'\]\(([^)\s]+)[^)]*\)|(?:href|src)="([^"]+)"|^\[[^]]+\]: (\S+)', re.MULTILINE)
 # docs/page.md, docs/page.md#anchor, or docs/page.md, "Heading"
-NAMED = re.compile(r'\bdocs/([\w-]+\.md)(?:#([\w-]+)|, \\?"(\w[^"\\\n]*)\\?")?')
+NAMED = re.compile(r'\bdocs/([\w/-]+\.md)(?:#([\w-]+)|, \\?"(\w[^"\\\n]*)\\?")?')
 
 
 def prose(page):

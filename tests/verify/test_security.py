@@ -69,7 +69,7 @@ def test_the_external_address_leads_to_its_broker(
     if why := outside[exposed].get("complaint"):
         pytest.skip(
             f"the control node does not reach {host.external} ({why}); try it from the second"
-            " network, as docs/networks.md shows"
+            " network, as docs/start/networks.md shows"
         )
     try:
         hold(listeners.forwarded(cluster, host, outside[exposed]["certificate"]))

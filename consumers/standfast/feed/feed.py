@@ -7,7 +7,7 @@
 
 Leaving the block waits until everything is acknowledged, and raises Failure where it is not.
 With `spool=DIR` records go to the local disk first, and wait there for as long as the cluster is
-down: see docs/spool.md.
+down: see docs/develop/spool.md.
 
 Over 300 lines: this is the public class, and each method serves a feed with and without a spool.
 """

@@ -4,7 +4,7 @@
   GET /status                  the state of each spool
 
 It runs without a broker, and sends what waits when one answers. Exits with 0 after SIGTERM, and
-with 1 if a spool has failed. See docs/relay.md.
+with 1 if a spool has failed. See docs/develop/relay.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Segment files, and the checksummed frames in them. docs/spool.md describes the format."""
+"""Segment files, and the checksummed frames in them. docs/develop/spool.md describes the format."""
 
 from __future__ import annotations
 

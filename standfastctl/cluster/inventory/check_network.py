@@ -31,7 +31,9 @@ def check_network(d: Draft) -> None:
     admitted = d.firewall and d.firewall.external
     if not _has_external(d):
         for path in (*users, *(["firewall.external"] if admitted else [])):
-            d.problem(path, "needs `external` on every host (docs/networks.md); or take it out")
+            d.problem(
+                path, "needs `external` on every host (docs/start/networks.md); or take it out"
+            )
         return
     _endpoints(d)
     if d.raw.get("security") is None:

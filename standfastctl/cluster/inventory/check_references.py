@@ -26,7 +26,7 @@ RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host",
 IDENTITIES = ("feed", "monitoring", "operator", "root")
 # Earlier releases allowed these, whose folders and steps on the hosts are Standfast's own.
 TAKEN_SINCE = ("ensemble", "firewall", "identity", "machine", "metrics", "packages", *IDENTITIES)
-RENAME = "; if it is deployed already, see docs/compatibility.md#rename-a-consumer"
+RENAME = "; if it is deployed already, see docs/reference/compatibility.md#rename-a-consumer"
 LARGEST_FILE = 2**24  # bytes of a script's file: every check of a host reads it
 # What a consumer's folder already holds, or will.
 RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")

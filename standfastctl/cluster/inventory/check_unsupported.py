@@ -1,4 +1,4 @@
-"""Point to docs/unsupported.md where an inventory asks for something that is listed there.
+"""Point to docs/start/unsupported.md where an inventory asks for something that is listed there.
 
 It runs last and refuses nothing itself: it adds to what the other checks have said.
 """
@@ -10,10 +10,10 @@ import re
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.problems import Problem
 
-DISKS = "for several data disks, see docs/unsupported.md#several-data-disks"
-IPV6 = "for IPv6, see docs/unsupported.md#ipv6"
-LOGINS = "for Kerberos and OAuth, see docs/unsupported.md#kerberos-and-oauth"
-ADOPTING = "for servers that run already, see docs/unsupported.md#adopting-a-running-cluster"
+DISKS = "for several data disks, see docs/start/unsupported.md#several-data-disks"
+IPV6 = "for IPv6, see docs/start/unsupported.md#ipv6"
+LOGINS = "for Kerberos and OAuth, see docs/start/unsupported.md#kerberos-and-oauth"
+ADOPTING = "for servers that run already, see docs/start/unsupported.md#adopting-a-running-cluster"
 # Earlier releases accepted such settings, so this warning stops no deploy.
 USELESS = f"belongs to a login that Standfast does not set up: remove it; {LOGINS}"
 

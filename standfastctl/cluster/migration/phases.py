@@ -114,7 +114,7 @@ def following(move: Migrating) -> str:
         return (
             "take `zookeeper` out of the inventory, and name Kafka 4 as kafka.archive; "
             "standfastctl deploy, roll and backup; then set controller.metadata_version, as "
-            "docs/migration.md says"
+            "docs/operate/migration.md says"
         )
     if move == MOVED:
         return "standfastctl migrate, until it has ended well; then its --finalize, or its --back"

@@ -17,7 +17,7 @@ from standfastctl.cluster.plan.deployed import LIST
 from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.cluster.security.identities import application
 
-DOCS = "docs/producers.md#remove-a-topic-or-a-producer"
+DOCS = "docs/operate/producers.md#remove-a-topic-or-a-producer"
 
 
 def restarts(sets: Sequence[FileSet], machine: MachineSeen) -> list[str]:

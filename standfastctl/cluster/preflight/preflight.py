@@ -239,7 +239,7 @@ def selinux(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
         if mode == "enforcing"
         else f"it denies nothing; before you enforce it, {denials} what it would deny"
     )
-    return [Finding("SELinux is", "", mode, f"{why}; see docs/systems.md#selinux")]
+    return [Finding("SELinux is", "", mode, f"{why}; see docs/start/systems.md#selinux")]
 
 
 def same_files(mine: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:

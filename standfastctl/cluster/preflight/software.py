@@ -30,7 +30,7 @@ def by_apt(cluster: Cluster, name: str, system: System) -> list[Finding]:
 
 def unpackaged(cluster: Cluster, name: str, system: System) -> list[Finding]:
     """Return a finding for each program that a deploy takes from outside the system's packages."""
-    why = "keep it installed and updated; docs/systems.md says how to name another"
+    why = "keep it installed and updated; docs/start/systems.md says how to name another"
     return [
         Finding(f"{need} is", "", one.path, why)
         for need in needs.needs(cluster, name)

@@ -253,7 +253,7 @@ def _diverged(
             f"{host} serves in an ensemble of its own ({who}): two clusters take writes. Stop "
             f"the applications, and keep the disks of all: what {who} took is on theirs"
         )
-        return Refused(why, "docs/two-in-the-morning.md, 5: an ensemble of its own")
+        return Refused(why, "docs/operate/two-in-the-morning.md, 5: an ensemble of its own")
     newer = mine.epoch > record.epoch
     if discard or not (newer or mine.changes):
         return None

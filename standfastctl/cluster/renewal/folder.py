@@ -64,7 +64,7 @@ def how_to_get(path: Path) -> str:
     """
     return (
         f"copy the cluster's current authority folder to {path}, from a colleague or an encrypted "
-        "backup; only if no copy is left: docs/certificates.md#the-authority-folder-is-lost"
+        "backup; only if no copy is left: docs/operate/certificates.md#the-authority-folder-is-lost"
     )
 
 

@@ -1,4 +1,4 @@
-"""Generate docs/settings.md from the catalogue."""
+"""Generate docs/reference/settings.md from the catalogue."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from standfastctl.cluster.settings.catalogue import (
 from standfastctl.cluster.settings.legal import update_mode
 from standfastctl.paths import HOME
 
-TARGET = HOME / "docs" / "settings.md"
+TARGET = HOME / "docs/reference/settings.md"
 TITLES = {
     "broker": "Brokers: server.properties",
     "controller": "KRaft's controllers: controller.properties",

@@ -26,7 +26,7 @@ PLACES = {
     "spooled": "spooled", "stored": "stored", "waiting": "in spool", "in_log": "in log",
     "dead": "dead", "set_aside": "set aside", "damaged": "damaged", "missing": "missing",
 }  # fmt: skip
-DISMISS = "resend them, then dismiss them (docs/sinks.md#audit-from-spool-to-sink)"
+DISMISS = "resend them, then dismiss them (docs/develop/sinks.md#audit-from-spool-to-sink)"
 
 
 @dataclass(frozen=True)
@@ -230,7 +230,7 @@ def verdict(found: Found) -> str:
         remedy = f"mend their cause, and {retry} before the log deletes them"
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
-        remedy = "read docs/sinks.md#changed-and-stray-rows before you delete any"
+        remedy = "read docs/develop/sinks.md#changed-and-stray-rows before you delete any"
         if found.count("displaced"):
             remedy = f"after a rescue, {refill} --conflicts; otherwise {remedy}"
         return f"{many(wrong, 'record')} of the sinks not as in the log{later}; next: {remedy}"

@@ -85,7 +85,8 @@ def _versions(cluster: Cluster, seen: Snapshot) -> Iterator[str]:
         runs = in_use.kafka(in_use.files(machine, "kafka"))
         if name in cluster.hosts and not (runs and MIGRATES.fullmatch(runs.version)):
             version = runs.version if runs else "none"
-            yield f"{name} runs Kafka {version}: {first} upgrade to 3.9.2 (docs/operations.md)"
+            page = "docs/operate/operations.md"
+            yield f"{name} runs Kafka {version}: {first} upgrade to 3.9.2 ({page})"
         elif runs and not runs.protocol.startswith("3.9"):
             yield f"{name} speaks protocol {runs.protocol}: {first} finish the upgrade to 3.9"
 

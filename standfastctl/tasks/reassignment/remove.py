@@ -46,7 +46,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     if leaving.voter_id:
         connect.die(
             f"remove: refused: {host} has a vote, and a voter's host cannot be removed "
-            f"(docs/machines.md)\nnext: {modes.advice(cluster, 'move-voter')}"
+            f"(docs/operate/machines.md)\nnext: {modes.advice(cluster, 'move-voter')}"
         )
     plan = planner(drain, (at for at in cluster.there(cluster.hosts).values() if at != leaving))
     movement = Movement(cluster, console, plan, rate_of("remove", rate), leaving)

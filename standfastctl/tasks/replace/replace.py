@@ -60,7 +60,8 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
             why = "is a database's machine, and PostgreSQL's own backup is what brings it back"
             connect.die(f"replace: {name} {why}", code=2)
         if name in cluster.producers:
-            why = "is a producer: a deploy brings it back (docs/producers.md#replace-a-machine)"
+            page = "docs/operate/producers.md#replace-a-machine"
+            why = f"is a producer: a deploy brings it back ({page})"
             connect.die(f"replace: {name} {why}", code=2)
         ensemble.chosen(cluster, "replace", name, cluster.present)
     limit = rate_of("replace", rate)

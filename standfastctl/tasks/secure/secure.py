@@ -51,7 +51,8 @@ def main(close: bool, back: bool, dry: bool, yes: bool, wait: int) -> int:
     cluster = load(connect.begin("securing", may_be_new=True).path)
     if not cluster.security:
         connect.die(
-            "secure: the inventory has no `security`: docs/security.md shows the key", code=2
+            "secure: the inventory has no `security`: docs/operate/security.md shows the key",
+            code=2,
         )
     with ending("secure", resume.command()):
         if dry:

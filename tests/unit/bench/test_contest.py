@@ -31,7 +31,7 @@ def test_a_new_result_takes_the_place_of_its_old_one_alone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(contest, "_plot", lambda *_: None)
-    (page := tmp_path / contest.PAGE).parent.mkdir()
+    (page := tmp_path / contest.PAGE).parent.mkdir(parents=True)
     below = "<!-- end -->\nwords\n<!-- two -->\nkept\n<!-- end -->\n"
     page.write_text(f"above\n<!-- one -->\nstale\n{below}")
     found = {"a": {"n": [1.0, 2.0]}}

@@ -48,7 +48,7 @@ def test_contestants_with_fewer_rounds_say_so() -> None:
 
 
 def test_a_command_that_did_not_end_well_has_no_time(tmp_path: Path) -> None:
-    (page := tmp_path / contest.PAGE).parent.mkdir()
+    (page := tmp_path / contest.PAGE).parent.mkdir(parents=True)
     page.touch()
     well = {"s": [1.0, 3.0], "here, MiB": [80.0], "on a host, MiB": [20.0]}
     found = {3: {"plan": well}, 6: {"plan": {}}, 12: {"plan": {"over, s": [60.0]}}, 24: {}}
@@ -60,7 +60,7 @@ def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(contest, "_plot", lambda *_: None)
-    (page := tmp_path / contest.PAGE).parent.mkdir()
+    (page := tmp_path / contest.PAGE).parent.mkdir(parents=True)
     page.touch()
     contest.keep("a", {"ours": {"s": [1, 3], "t": [5]}, "theirs": {"s": [8]}}, root=tmp_path)
     contest.keep("b", {"ours": {"t": [4]}}, root=tmp_path)

@@ -100,7 +100,7 @@ def test_a_wrong_command_or_option_is_found():
 
 
 def test_every_command_and_option_that_is_named_exists():
-    pages = [*HOME.glob("*.md"), *HOME.glob("docs/*.md"), HOME / "consumers/README.md"]
+    pages = [*HOME.glob("*.md"), *HOME.glob("docs/**/*.md"), HOME / "consumers/README.md"]
     texts = product() | {str(path.relative_to(HOME)): path.read_text("utf-8") for path in pages}
     assert [(file, wrong) for file, text in texts.items() for wrong in mistakes(text)] == []
 

@@ -59,7 +59,7 @@ def broker_files(cluster: Cluster) -> dict[str, str]:
         ("hosts: {kafka1: {external: kafka.example.net}}", "kafka1.external: must be a name or"),
         ("hosts: {kafka1: {external: 'SSL://a.example:9'}}", "kafka1.external: must be a name or"),
         ("hosts: {kafka1: {external: 'a.example:65536'}}", "kafka1.external: must be a name or"),
-        ("hosts: {kafka1: {external: '[2001:db8::1]:9'}}", "docs/unsupported.md#ipv6"),
+        ("hosts: {kafka1: {external: '[2001:db8::1]:9'}}", "docs/start/unsupported.md#ipv6"),
         ("hosts: {kafka1: {external: '0.0.0.0:9095'}}", "must be the address of one machine"),
         ("hosts: {kafka1: {external: '192.0.2:9095'}}", "must be an IPv4 address"),
         ("hosts: {kafka1: {external: 'localhost:9095'}}", "not localhost"),

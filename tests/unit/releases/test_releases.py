@@ -1,4 +1,4 @@
-"""The two promises of docs/compatibility.md, against each release that record.py has recorded."""
+"""The two promises of docs/reference/compatibility.md, against each recorded release."""
 
 from __future__ import annotations
 

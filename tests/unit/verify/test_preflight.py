@@ -174,7 +174,7 @@ def test_what_the_owner_must_provide_is_one_finding(system: System, remedy: str)
 def test_the_manuals_dnf_line_has_all_that_a_bare_host_lacks() -> None:
     bare_rhel = replace(BASE, id="rhel", tools=frozenset())
     (found,) = software.missing(replace(lab(), firewall=Firewall(())), "kafka1", bare_rhel)
-    page = (Path(__file__).parents[3] / "docs/systems.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/start/systems.md").read_text()
     line = next(line for line in page.splitlines() if line.startswith("dnf install"))
     assert set(line.split()) == set(found.look.partition(" (")[0].split())
 

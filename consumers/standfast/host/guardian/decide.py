@@ -6,7 +6,7 @@ record flushed before it is acknowledged (flush.messages=1). It puts back what i
 topic, once the copies are there again.
 
 The decision is level-triggered: the next look corrects a guardian that hung, restarted or erred.
-docs/architecture.md has the decision as a table.
+docs/internals/architecture.md has the decision as a table.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 # What Standfast sets in Kafka's server.properties, in the order of the file, each with its reason.
 # {names in braces} are computed from the inventory. How to read the fields: cluster/settings/catalogue.py.
-# After a change: python -m standfastctl.reference, which writes docs/settings.md.
+# After a change: python -m standfastctl.reference, which writes docs/reference/settings.md.
 file: server.properties
 version: {zookeeper: Kafka 3.9.2, kraft: Kafka 4.4.0}
 sections:

@@ -1,4 +1,4 @@
-"""Each refusal of something in docs/unsupported.md points there, and the page's steps work."""
+"""Each refusal of something in docs/start/unsupported.md points there, and its steps work."""
 
 import re
 import sys
@@ -11,7 +11,7 @@ from standfastctl.paths import HOME
 from tests.unit.inventory_base import loaded, problems
 from tests.unit.kafka_base import Kafka
 
-PAGE = (HOME / "docs/unsupported.md").read_text()
+PAGE = (HOME / "docs/start/unsupported.md").read_text()
 REFUSED = {
     "several-data-disks": [
         "kafka: {settings: {log.dirs: '/a,/b'}}",
@@ -41,7 +41,7 @@ REFUSED = {
 @pytest.mark.parametrize(("part", "over"), [(p, o) for p, some in REFUSED.items() for o in some])
 def test_a_refusal_points_to_its_part_of_the_page(tmp_path, part, over):
     (said,) = problems(tmp_path, over)
-    assert said.endswith(f"see docs/unsupported.md#{part}")
+    assert said.endswith(f"see docs/start/unsupported.md#{part}")
 
 
 @pytest.mark.parametrize(
@@ -69,14 +69,14 @@ def test_what_a_release_accepted_loads_with_a_warning_and_stops_no_further_deplo
 ):
     cluster = loaded(tmp_path, over)
     (warning,) = cluster.warnings.values()
-    assert warning.endswith("docs/unsupported.md#kerberos-and-oauth")
+    assert warning.endswith("docs/start/unsupported.md#kerberos-and-oauth")
     assert bool(new_warnings(cluster, {}, {})) == stops
 
 
 def test_init_points_there_for_an_ipv6_address(tmp_path, capsys):
     with pytest.raises(SystemExit):
         init.main(tmp_path, "fd00::1,fd00::2,fd00::3", "", "", "")
-    assert "docs/unsupported.md#ipv6" in capsys.readouterr().err
+    assert "docs/start/unsupported.md#ipv6" in capsys.readouterr().err
 
 
 def test_the_pages_applications_load(tmp_path):

@@ -79,7 +79,7 @@ def test_a_consumer_may_have_an_identitys_name_without_security(tmp_path, refuse
     plain = f"{over}\nsecurity: REMOVED"
     assert refused(plain, plain) == []
     (problem,) = problems(tmp_path, over)
-    assert problem.endswith("docs/compatibility.md#rename-a-consumer")
+    assert problem.endswith("docs/reference/compatibility.md#rename-a-consumer")
 
 
 @pytest.mark.parametrize("name", ["firewall", "identity", "metrics"])
@@ -87,7 +87,7 @@ def test_a_consumer_with_the_name_of_a_folder_is_told_the_upgrade_step(tmp_path,
     (problem,) = problems(
         tmp_path, PLAIN, f"consumers: {{{name}: {{command: [a], topics: [trades]}}}}"
     )
-    assert problem.endswith("docs/compatibility.md#rename-a-consumer")
+    assert problem.endswith("docs/reference/compatibility.md#rename-a-consumer")
 
 
 def test_a_script_may_be_larger_than_an_inventory(tmp_path):

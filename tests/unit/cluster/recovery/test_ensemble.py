@@ -337,7 +337,8 @@ def test_one_that_serves_in_an_ensemble_of_its_own_is_kept_out(
     refused(
         rejoin(cluster, "kafka1", seen, discard),
         "kafka1 serves in an ensemble of its own (kafka1, kafka2, kafka3, witness1 and witness2)",
-        "two clusters take writes", "Stop the applications", "docs/two-in-the-morning.md, 5",
+        "two clusters take writes", "Stop the applications",
+        "docs/operate/two-in-the-morning.md, 5",
     )  # fmt: skip
 
 

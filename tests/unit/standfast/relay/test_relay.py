@@ -21,7 +21,7 @@ from standfast.spool.state import read_state
 from standfastctl.paths import HOME
 from tests.unit.kafka_base import Kafka, until
 
-PAGE = (HOME / "docs/relay.md").read_text("utf-8")
+PAGE = (HOME / "docs/develop/relay.md").read_text("utf-8")
 JSON = {"Content-Type": "application/json"}
 SMALL = 2**20  # bytes of a spool that is soon full
 ONE = b'{"value": 1}'

@@ -90,7 +90,7 @@ def test_the_pages_query_finds_what_an_earlier_release_took_for_a_repeat(sink: S
     sink.write(FORWARDED[:3])
     assert sink._connection is not None
     sink._connection.execute("UPDATE records SET repeat = 1 WHERE repeat = 2")
-    page = (HOME / "docs/sinks.md").read_text("utf-8").partition("## Repeats")[2]
+    page = (HOME / "docs/develop/sinks.md").read_text("utf-8").partition("## Repeats")[2]
     query = page.partition("```sql")[2].partition("```")[0]
     assert [row[:3] for row in sink.rows(query)] == [("id-1", 0, 1)]
 
