@@ -64,7 +64,9 @@ def _lock() -> None:
 
 
 def _lost() -> None:
-    logger.error(f"standfast: it stood still for {lock.SILENCE} s, and lost its lock: deploy again")
+    logger.error(
+        f"standfast: the deploy was stalled for {lock.SILENCE} s, and lost its lock: deploy again"
+    )
     os._exit(1)  # what the deploy saw of the hosts may be out of date
 
 
@@ -146,9 +148,9 @@ def report() -> None:
 
 def _stale(step: Step) -> str:
     if step.down:
-        return "does not run, and another set is staged than it had: left to the roll"
+        return "is not running, and has a new staged configuration: left to the roll"
     if step.kind == "confirm":
-        return "was not seen healthy with what it runs: the roll looks again"
+        return "has not passed a health check with its configuration: the roll checks it again"
     how = "only a restart" if step.kind == "restart" else "the roll, without a restart,"
     return f"is stale: {how} makes it live"
 

@@ -50,7 +50,7 @@ COMMANDS: dict[str, Command] = {}
 SHARED = {
     "yes": "do not ask for confirmation",
     "json": "print JSON",
-    "without": "leave out machines that are down for days, or any producer: --without=kafka2,app1",
+    "without": "skip machines that are down for days, or any producer: --without=kafka2,app1",
     "wait": "how long a service may take to become healthy (default: 180)",
     "dry": "show what would be done, and change nothing",
 }
@@ -116,7 +116,7 @@ def command(
         "hosts": "three or more: kafka1=10.0.0.11,kafka2=10.0.0.12,… or addresses alone",
         "witnesses": "none or two, in the same form",
         "user": "the SSH user, who needs sudo without a password (default: as ssh would choose)",
-        "ssh_config": "an SSH client configuration to use in place of ~/.ssh/config",
+        "ssh_config": "an SSH client configuration to use instead of ~/.ssh/config",
         "metadata": "zookeeper (Kafka 3.9, the default) or kraft (Kafka 4)",
     },
     needs_inventory=False,
@@ -170,7 +170,7 @@ def bundle(
 
 @command(
     Group.SET_UP,
-    {"down": "remove the lab, and all that it holds"},
+    {"down": "remove the lab and all its data"},
     {0: "no record is missing", 1: "a record is missing, or the demo failed"},
     needs_inventory=False,
 )
@@ -202,7 +202,7 @@ def preflight(_: Context, json: bool = False, without: str = "") -> int:
     Group.SET_UP,
     {
         "verbose": "print pyinfra's whole output",
-        "allow": "consent to changes that delete records or shut out a live peer, by the names "
+        "allow": "permit changes that delete records or lock out a live peer, by the names "
         "that the refusal gives: --allow=retention:trades; surplus:NAME removes the ACLs and the "
         "password of NAME that the inventory lacks",
     },
@@ -211,11 +211,12 @@ def preflight(_: Context, json: bool = False, without: str = "") -> int:
 def deploy(
     _: Context, yes: bool = False, verbose: bool = False, without: str = "", allow: str = ""
 ) -> int:
-    """Install and configure the cluster; never restarts a running server.
+    """Install and configure the cluster; never restarts a broker or voter.
 
-    Starts what is not running. A change to a running service is only staged: `standfastctl roll`
-    applies it. Unless the cluster is a lab, it shows what it would change and asks first. It is
-    safe to run again.
+    Starts what is not running. A change to a running broker, voter or consumer is only staged:
+    `standfastctl roll` applies it. Relays and monitors restart at once if their files change.
+    Unless the cluster is a lab, it shows what it would change and asks first. It is safe to run
+    again.
     """
     from standfastctl import deployer
 
@@ -257,14 +258,16 @@ def completion(_: Context, shell: str) -> int:
     Group.EVERY_DAY,
     {
         "watch": "refresh every two seconds, until Ctrl-C",
-        "wait": "how long to wait for slow answers (default: 120)",
+        "wait": "how long to wait for slow responses (default: 120)",
     },
     {0: "the state is full", 1: "any other state, or not everything could be checked"},
 )
 def status(_: Context, json: bool = False, watch: bool = False, wait: float = 120.0) -> int:
     """Show the cluster's state, and what to do next.
 
-    The state is full, degraded, last stand or down. It changes nothing.
+    The state is full (healthy), degraded (another failure may stop writes, or a consumer is falling
+    behind), last stand (one replica accepts writes alone), down (writes fail), or unknown (some
+    checks could not run; `--json` then has the state degraded). It changes nothing.
     """
     from standfastctl.tasks.status import status
 
@@ -275,7 +278,7 @@ def status(_: Context, json: bool = False, watch: bool = False, wait: float = 12
     Group.EVERY_DAY,
     exits={
         0: "nothing to do",
-        1: "a change is refused, or not everything could be checked",
+        1: "a change is refused, the inventory is invalid, or not everything could be checked",
         2: "there are changes",
     },
 )
@@ -292,7 +295,7 @@ def plan(_: Context, json: bool = False, without: str = "") -> int:
 @command(
     Group.EVERY_DAY,
     {"only": "only these hosts or services: --only=kafka1 or --only=kafka,zookeeper"},
-    {0: "everything is live", 1: "the roll stopped"},
+    {0: "every staged change is applied", 1: "the roll stopped"},
 )
 def roll(_: Context, only: str = "", yes: bool = False, wait: int = 180, without: str = "") -> int:
     """Apply staged changes with a rolling restart.
@@ -368,7 +371,11 @@ def page(_: Context, since: str = "1d", into: str = "", serve: bool = False) -> 
     return page.serve() if serve else page.main(since, into)
 
 
-@command(Group.EVERY_DAY, exits={0: "every alarm was delivered", 1: "an alarm was not"}, closed=0)
+@command(
+    Group.EVERY_DAY,
+    exits={0: "every alarm was delivered", 1: "an alarm was not delivered"},
+    closed=0,
+)
 def test_alarm(_: Context) -> int:
     """Send a test alarm from every machine, and check its delivery."""
     from standfastctl.tasks.monitoring import send_test
@@ -392,7 +399,7 @@ def scrape_config(_: Context, rules: bool = False) -> int:
 def support(_: Context, since: str = "1d", into: str = "") -> int:
     """Write a support bundle: status, timeline, journals and settings.
 
-    Secrets are removed, and it holds no record of the stream.
+    Secrets are removed, and it contains no Kafka records.
     """
     from standfastctl.tasks.monitoring import support
 
@@ -403,7 +410,7 @@ def support(_: Context, since: str = "1d", into: str = "") -> int:
 def reboot(_: Context, host: str, yes: bool = False, wait: int = 600, without: str = "") -> int:
     """Reboot machines, one at a time.
 
-    It makes the health checks of a roll, and stops at the first that fails. Run it again to resume.
+    It runs the health checks of a roll, and stops at the first that fails. Run it again to resume.
     """
     from standfastctl.tasks.maintenance import machines
 
@@ -414,9 +421,9 @@ def reboot(_: Context, host: str, yes: bool = False, wait: int = 600, without: s
 def patch(_: Context, host: str, yes: bool = False, wait: int = 600, without: str = "") -> int:
     """Install apt's updates, one machine at a time.
 
-    Reboots a machine, or restarts its services, where an update requires it. It makes the health
+    Reboots a machine, or restarts its services, if an update requires it. It runs the health
     checks of a roll. Run it again to resume. It is for Debian and Ubuntu LTS: other machines are
-    named and left out, and if none remains it exits with 2.
+    listed and skipped, and if none remains it exits with 2.
     """
     from standfastctl.tasks.maintenance import machines
 
@@ -445,7 +452,7 @@ def add(
     Group.MACHINES,
     {
         "host": "the host to remove",
-        "clean": "also delete what Standfast put on it, its data included",
+        "clean": "also delete Standfast's files and the broker's data",
         "rate": RATE,
     },
 )
@@ -490,8 +497,9 @@ def replace(
 ) -> int:
     """Replace dead machines with new ones.
 
-    A new machine must be running and bare. It takes the old one's name and ids. On KRaft this also
-    formats and refills a machine whose data folder was emptied. Run it again to resume.
+    A new machine must be running, without Standfast on it. It takes the old one's name and ids. On
+    KRaft this also formats and resyncs a machine whose data folder was emptied. Run it again to
+    resume.
     """
     from standfastctl.tasks.replace import replace
 
@@ -512,7 +520,7 @@ def move_voter(_: Context, dry: bool = False, yes: bool = False) -> int:
 
 @command(Group.MACHINES, {"yes": "do not ask before deleting data that was put aside"})
 def prune(_: Context, yes: bool = False, without: str = "") -> int:
-    """Free disk space: delete old sets, old archives and data that was put aside."""
+    """Free disk space: delete old configurations and archives, and data put aside."""
     from standfastctl.tasks.roll import prune
 
     return prune.main(yes)
@@ -536,7 +544,7 @@ def certs(_: Context, json: bool = False, without: str = "") -> int:
 @command(
     Group.SECURITY,
     {"identity": "only this one, as `standfastctl certs` names it (default: all)"},
-    {0: "every server presents its new certificate", 1: "one does not, or was not reached"},
+    {0: "every server presents its new certificate", 1: "one does not, or is unreachable"},
 )
 def renew(_: Context, identity: str = "all", without: str = "") -> int:
     """Issue new certificates, and make the servers load them.
@@ -621,7 +629,7 @@ def secure(
         "back": "go back to ZooKeeper; impossible after --finalize",
         "dry": "show the current stage, run the checks, and change no machine",
         "recipient": "encrypt the backup that it takes first, as `backup` does",
-        "accept_differences": "go on although topics, rules or positions changed meanwhile",
+        "accept_differences": "continue although topics, ACLs or offsets changed meanwhile",
     },
 )
 def migrate(
@@ -637,8 +645,8 @@ def migrate(
     """Move a running cluster from ZooKeeper to KRaft.
 
     The inventory needs `metadata: kraft` beside its `zookeeper`. Each stage is a deploy and a roll.
-    It pauses once the brokers run in KRaft mode, with the way back still open. Run it again to
-    resume.
+    It pauses once the brokers run in KRaft mode, while a rollback is still possible. Run it again
+    to resume.
     """
     from standfastctl.tasks.migration.migrate import Options, main
 
@@ -652,9 +660,11 @@ def migrate(
         "into": "replay the time range of --topic into a file, or into topic:NAME",
         "dead_letters": "retry the records that a sink refused, once the cause is fixed",
         "rate": "limit, in records per second",
-        "conflicts": "also copy records whose offset holds another content, as after a rescue",
+        "conflicts": (
+            "also copy records whose offset has other content in the sink, as after a rescue"
+        ),
     },
-    {0: "nothing is missing any more", 1: "records are still missing, or a host did not answer"},
+    {0: "nothing is missing any more", 1: "records are still missing, or a host is unreachable"},
 )
 def refill(
     _: Context,
@@ -706,7 +716,7 @@ def backup(_: Context, to: str = "", recipient: str = "") -> int:
     Group.RECOVERY,
     {
         "file": "a decrypted backup, or the word none to use only the brokers' disks",
-        "yes": "do not ask, even if a replica is missing or damaged: what only it held is lost",
+        "yes": "do not ask; records held only by a missing or damaged replica are lost",
         "without": "witnesses that are destroyed: --without=witness1",
     },
 )
@@ -723,11 +733,11 @@ def restore(_: Context, file: str, yes: bool = False, without: str = "") -> int:
 @command(
     Group.RECOVERY,
     {
-        "host": "the surviving host or witness whose data count",
+        "host": "the surviving host or witness whose metadata is kept",
         "off": "machines that are switched off, and will stay off: --off=kafka1,kafka2",
         "yes": "do not ask before running the inventory's fence commands",
     },
-    {0: "the survivors accept writes", 1: "they do not"},
+    {0: "the survivors accept writes", 1: "writes still fail"},
 )
 def last_stand(_: Context, host: str, off: str = "", yes: bool = False) -> int:
     """Let the surviving hosts accept writes without a quorum.
@@ -765,7 +775,7 @@ def rejoin(_: Context, host: str, discard: bool = False, yes: bool = False) -> i
         "gone": "hosts whose disks are destroyed too: --gone=kafka2",
         "yes": "do not ask: records that the elected replica lacks are lost",
     },
-    {0: "every partition has a leader", 1: "some have none"},
+    {0: "every partition has a leader", 1: "some partitions are still offline"},
 )
 def rescue(_: Context, elect: str = "", gone: str = "", yes: bool = False) -> int:
     """Recover partitions that have lost every in-sync replica.
@@ -780,15 +790,18 @@ def rescue(_: Context, elect: str = "", gone: str = "", yes: bool = False) -> in
 @command(
     Group.RECOVERY,
     {
-        "send": "send them again: all acknowledged ones, or all of --send=trades/3,trades/5",
-        "dismiss": "accept the loss, and end the alarms; kept records stay for 7 days",
+        "send": "resend records: all (the acknowledged ones), or every one of trades/3,trades/5",
+        "dismiss": "accept the loss, and clear the alarms; the saved records are kept for 7 days",
     },
-    {0: "no acknowledged record is known to be missing", 1: "some are, or a machine was not asked"},
+    {
+        0: "no acknowledged record is known to be missing",
+        1: "some are, or a machine is unreachable",
+    },
 )
 def salvage(_: Context, send: str = "", dismiss: bool = False, yes: bool = False) -> int:
-    """Recover records that a broker kept because its leader lacked them.
+    """Recover records that a broker saved because its leader lacked them.
 
-    Without `--send` or `--dismiss` it only shows what the log lacks.
+    Without `--send` or `--dismiss` it only shows which records are missing from the log.
     """
     from standfastctl.tasks.recovery import salvage
 

@@ -92,7 +92,7 @@ def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
         what = "; ".join([what, *getattr(error, "__notes__", ())])
         then = error.next if isinstance(error, CommandError) else None
         if then is None and again and code != 2:
-            then = f"{again} goes on from here"
+            then = f"run {again} to resume"
         die(f"{command}: {what}" + (f"\nnext: {then}" if then else ""), code)
 
 

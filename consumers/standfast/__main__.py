@@ -46,34 +46,34 @@ SUBCOMMANDS = {
 }
 
 HELP = """\
-usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help says more)
+usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help has details)
 
   feed        send records that must not be lost: CSV, JSON lines, or a generator
-  spool       show what waits in a feed's spool, or send it
-  relay       take records over HTTP from this machine's applications, and spool them
-  collect     read topics into a durable sink, nothing lost and nothing twice
+  spool       show the records waiting in a feed's spool, or send them
+  relay       accept records over HTTP from local applications, and spool them
+  collect     store topics in a durable sink, without loss or duplicates
   tally       print what a sink holds, as JSON
-  audit       hold a sink against the log, record by record
-  refill      bring what a sink lacks from the log into it
-  sink        try once whether a collector's sink takes records
+  audit       compare a sink with the log, record by record
+  refill      copy missing records from the log into a sink
+  sink        test whether a collector's sink accepts records
   topics      check topics, or create and alter them
   wait        wait until this host's broker or voter is ready
-  probe       watch this host's servers, and end one that hangs
-  alert       hand this host's alarms on: to a command, or a webhook
-  canary      send a record through each broker, and print how long that took
-  events      print what happened on this machine, as JSON
-  page        serve the cluster's page, on a monitor
-  gate        keep a server from starting on a damaged copy
+  probe       health-check this host's servers, and kill one that hangs
+  alert       deliver this host's alarms to a command or a webhook
+  canary      send a record through each broker, and print the latency
+  events      print this machine's recent events, as JSON
+  page        serve the cluster's status page, on a monitor
+  gate        block a server from starting on damaged data
   format      format the disk of a KRaft broker or controller, once
-  copies      print how far this broker's copies of partitions go
-  salvage     send records again that this host's broker had to discard
+  copies      print the end offsets of this broker's replicas
+  salvage     resend records that this host's broker had to discard
   seed        read a broker's copy of KRaft's metadata, or give a controller a snapshot
-  ask         print what the cluster's brokers and voters say, as JSON
-  ensemble    narrow the quorum to the voters that are left, and end that
-  guardian    let the last broker alive take writes alone, and end that again
-  deregister  end a dead broker's session, so that the others take over at once
+  ask         query the cluster's brokers and voters, and print JSON
+  ensemble    narrow the quorum to the surviving voters, or restore it
+  guardian    lower min ISR for the last live replica, and restore it afterwards
+  deregister  end a dead broker's session, so that failover starts at once
 
-exit codes: 0 done, 1 failed, 2 wrong usage or invalid input, 3 records wait, 130 interrupted"""
+exit codes: 0 done, 1 failed, 2 wrong usage or invalid input, 3 records waiting, 130 interrupted"""
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -8,7 +8,7 @@ import roles
 from roles.sets.operations import activate
 
 
-@deploy("Start the aides")
+@deploy("Start the support services")
 def start() -> None:
     sets = [roles.rendered()[name] for name in ("probe", "alert", "metrics")]
     activate(

@@ -43,7 +43,7 @@ def install() -> None:
         old = found.links[name]
         why = next((one.flaw for one in found.unfit.get(name, ()) if one.path == old), "it is gone")
         logger.warning(
-            f"[{host.name}] {BIN}/{name} will lead to {links[name]}, not to {old}: {why}"
+            f"[{host.name}] {BIN}/{name} will point to {links[name]} instead of {old}: {why}"
         )
     provide(
         name="Install what is missing, and link the programs",
@@ -57,18 +57,16 @@ def configure() -> None:
     """Set up what the other roles need: host names, users, kernel settings, the clock."""
     addresses = {name: machine.address for name, machine in cluster().machines.items()}
     if "producer" not in host.groups:
-        hosts_file(name="Name every machine in /etc/hosts", addresses=addresses)
+        hosts_file(name="Add every machine to /etc/hosts", addresses=addresses)
     if host.name not in cluster().managed:
         return
     base = roles.rendered()["base"]
-    stage(name="Stage the base's files", sets=[base])
+    stage(name="Stage the base files", sets=[base])
     node, commands = "node" in host.groups, ["systemd-sysusers"]
     if node and kind().sysctl:
         commands.append(load_sysctl(base.files["sysctl.conf"]))
     elif node:
-        logger.warning(
-            f"[{host.name}] kernel settings (sysctl) are not settable here: left as they are"
-        )
+        logger.warning(f"[{host.name}] kernel settings (sysctl) are read-only here: left unchanged")
     activate(name="Users and kernel settings", sets=[base], then=" && ".join(commands))
     if node and kind().clock:
         # At every deploy: the time daemon can change while the base's files do not.

@@ -21,7 +21,7 @@ from standfastctl.cluster.system import needs
 def provide(packages: list[str], links: Mapping[str, str]) -> Iterator[str]:
     """Install `packages` by apt, then point `links` to their programs."""
     if not packages and not links:
-        host.noop("every program is there")
+        host.noop("every program is installed")
     if packages:
         yield installing(packages)
     if links:
@@ -33,7 +33,7 @@ def installing(packages: list[str]) -> str:
     # Debian starts these at once, open to everybody. Standfast has units of its own for them.
     masked = [f"{name}.service" for name in packages if name.startswith("prometheus")]
     mask = f"systemctl mask --quiet --no-reload {' '.join(masked)} && " if masked else ""
-    said = f"standfast: apt did not install {' '.join(packages)}: fix that, and deploy again"
+    said = f"standfast: apt could not install {' '.join(packages)}: fix that, and deploy again"
     install = unlocked(needs.install(packages))
     return f"{mask}({install}) || {{ echo '{said}' >&2; exit 1; }}"
 
@@ -42,7 +42,7 @@ def linking(links: Mapping[str, str]) -> str:
     """Return the command that points each link in BIN to its program, by a rename."""
     commands = [f"install -d -m 755 {PROGRAMS} {BIN}"]
     for name, path in links.items():
-        said = shlex.quote(f"standfast: {path} is not there: install its package again")
+        said = shlex.quote(f"standfast: {path} is missing: reinstall its package")
         commands += [
             f"{{ test -x {shlex.quote(path)} || {{ echo {said} >&2; exit 1; }}; }}",
             f"ln -sfn {shlex.quote(path)} {BIN}/.{name} && mv -T {BIN}/.{name} {BIN}/{name}",

@@ -16,6 +16,6 @@ def start() -> None:
         if not cluster().in_parts(name):
             # A collector waits for its sink for ever, so the deploy would report success.
             wanted = roles.rendered()[name]
-            try_sink(name=f"Try the sink of {name}", wanted=wanted, tool=roles.program())
+            try_sink(name=f"Test the sink of {name}", wanted=wanted, tool=roles.program())
     sets = [roles.rendered()[name] for name in cluster().consumers]
     activate(name="Start the consumers", sets=sets, waits=roles.ready(sets))

@@ -30,30 +30,30 @@ def refuse() -> None:
     address, port = host.get_fact(CameFrom, _sudo=False)
     if not admitted(entrances(cluster(), wall), address, port):
         raise DeployError(
-            f"refused, and no host was changed: {host.name} sees the control node come from"
-            f" {address} to port {port}, and would let it in no more; name the first under"
-            " firewall.controllers (a jump host's, where there is one), the second under"
-            " firewall.ssh_ports"
+            f"refused, and no host was changed: the control node connects to {host.name} from "
+            f"{address} on port {port}, which the new firewall rules would block; add the address "
+            "to firewall.controllers (the jump host's, if there is one), and the port to "
+            "firewall.ssh_ports"
         )
 
 
-@deploy("Let in who is declared")
+@deploy("Configure the firewall")
 def configure() -> None:
     """Load the rules, at once and at each boot; take them away where the inventory has none."""
     wanted, seen = _wanted(), read(host)
     if wanted is None:
         if seen and seen.links.get(WALL):
-            remove(name="Take the firewall away")
+            remove(name="Remove the firewall")
         return
-    stage(name="Stage the firewall's rules", sets=[wanted])
+    stage(name="Stage the firewall rules", sets=[wanted])
     if is_kept(wanted, seen):
         return
     for other in other_firewalls(cluster(), seen) if seen else []:
         logger.warning(f"[{host.name}] {other.what} is active as well: {other.look}")
-    load(name="Load the rules, for a minute", wanted=wanted)
+    load(name="Load the firewall rules on trial, for a minute", wanted=wanted)
     if "node" in host.groups:
-        reach(name="Do the machines reach each other?", cluster=cluster())
-    keep(name="Keep the rules, if they let this controller in", wanted=wanted)
+        reach(name="Check that the machines can reach each other", cluster=cluster())
+    keep(name="Confirm the firewall rules", wanted=wanted)
 
 
 def _wanted() -> FileSet | None:

@@ -19,6 +19,6 @@ class CameFrom(FactBase[tuple[str, int]]):
     def process(self, output: Iterable[str]) -> tuple[str, int]:
         words = "".join(output).split()
         if len(words) != 4:
-            raise FactProcessError("its sshd does not say where the control node comes from")
+            raise FactProcessError("its sshd does not report the control node's address")
         address = words[0].partition("%")[0].removeprefix("::ffff:")
         return address, int(words[3])

@@ -81,7 +81,10 @@ def keep(wanted: FileSet) -> Iterator[FunctionCommand]:
 
 def keeping(wanted: FileSet, seen: MachineSeen | None) -> str:
     """Return the command that keeps the rules. It fails if the old ones are back already."""
-    late = f"standfast: that took longer than {SECONDS} s, and the old rules are back: deploy again"
+    late = (
+        f"standfast: confirming the firewall rules took over {SECONDS} s, so they were rolled "
+        "back: deploy again"
+    )
     load = f"systemctl enable --quiet {FIREWALL} && systemctl reload-or-restart {FIREWALL}"
     return sh(
         f"{{ mv {BEFORE} {BEFORE}.kept 2>/dev/null || {{ echo '{late}' >&2; exit 1; }}; }}",
@@ -95,8 +98,8 @@ def _keep(state: State, host: Host, command: str) -> bool:
         connect.anew(connect.cluster(), host.name, command, ANSWER)
     except OSError as error:
         logger.error(
-            f"[{host.name}] {error}\n    its old rules come back by themselves, {SECONDS} s after"
-            " the new ones were loaded; look at `firewall` in the inventory"
+            f"[{host.name}] {error}\n    its firewall rules roll back automatically {SECONDS} s "
+            "after they were loaded; check `firewall` in the inventory"
         )
         return False
     return True

@@ -28,16 +28,16 @@ def configure() -> None:
     # A monitor or a producer may be deployed alone, without the checks of roles/before.py.
     if "node" not in host.groups and (found := refusals(seen)):
         raise DeployError(f"refused, and no host was changed: {found[0]}")
-    enroll(name="Record which cluster this is", machines=seen)
+    enroll(name="Record the cluster's name", machines=seen)
     if cluster().security:
-        renew(name="Make and renew the identities", wanted=of_machine(cluster(), machine))
+        renew(name="Issue and renew the certificates", wanted=of_machine(cluster(), machine))
 
 
 @deploy("No identities")
 def forget() -> None:
     """Without `security`, remove all identities: a program that finds one speaks TLS."""
     if not cluster().security:
-        remove(name="Keep no identity: there is no TLS")
+        remove(name="Remove the certificates: TLS is off")
 
 
 def refusals(machines: Mapping[str, MachineSeen]) -> list[str]:

@@ -56,7 +56,7 @@ def renew(wanted: Sequence[Identity]) -> Iterator[FunctionCommand]:
     there = seen.identities if seen else {}
     missing = due(wanted, there, folder.certificates, datetime.now(UTC)) if folder else wanted
     if not missing:
-        host.noop("every identity is good for months")
+        host.noop("no certificate expires soon")
         return
     # At its start the probe has the broker load a new certificate; otherwise within a minute.
     running = {"kafka"} & there.keys()
@@ -78,7 +78,7 @@ def _make(state: State, host: Host, wanted: Sequence[Identity]) -> bool:
     try:
         authority.load(cluster()).give(wanted, run)
     except OSError as error:
-        logger.error(f"[{host.name}] standfast: no identity could be made: {error}")
+        logger.error(f"[{host.name}] standfast: cannot issue a certificate: {error}")
         return False
     return True
 

@@ -28,16 +28,16 @@ def refuse() -> None:
         for x in seen.listeners:
             if x.port in Monitor.ports.values() and x.pid not in ours:
                 raise DeployError(
-                    f"refused, and no host was changed: {host.name}: {x.program} listens at"
-                    f" {x.port}; name another machine. For your own Prometheus: "
-                    "standfastctl scrape-config"
+                    f"refused, and no host was changed: {host.name}: {x.program} listens on "
+                    f"{x.port}; use another machine. For your own Prometheus: standfastctl "
+                    "scrape-config"
                 )
 
 
 @deploy("Start the monitor")
 def start() -> None:
     """Start the monitor. Runs on every machine: pyinfra orders only by shared operations."""
-    server.shell(name="The cluster comes first", commands=[])
+    server.shell(name="Wait for the cluster's deploy", commands=[])
     if "monitor" not in host.groups:
         return
     sets, waits, seen = roles.rendered(), {}, read(host)

@@ -27,7 +27,7 @@ def configure() -> None:
         s for s in cluster().sinks.values() if isinstance(s, PostgresqlSink) and s.host == address
     ]
     serve(
-        name="Listen, let the sinks' users in, and flush before saying that it is stored",
+        name="Configure PostgreSQL's listener, logins and durable commits",
         version=release.postgresql,
         address=address,
         settings=environment().get_template("postgresql/standfast.conf.j2").render(),
@@ -52,7 +52,7 @@ def configure() -> None:
         )
         alter = SQL("ALTER ROLE {} PASSWORD {};").format(Identifier(sink.user), sink.password())
         server.shell(
-            name=f"Give {sink.user} its password",
+            name=f"Set the password of {sink.user}",
             commands="psql -qv ON_ERROR_STOP=1",
             _stdin=alter.as_string(),  # sudo writes whole commands into the journal
             _sudo_user="postgres",

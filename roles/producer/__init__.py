@@ -38,7 +38,7 @@ def start() -> None:
     """Start the producers' services. Runs on every machine: pyinfra orders only by shared
     operations, and a relay must not get a new certificate or topic before Kafka has its ACLs.
     """
-    server.shell(name="The ACLs come first", commands=[])
+    server.shell(name="Wait for the ACLs", commands=[])
     if "producer" not in host.groups:
         return
     identity.configure()

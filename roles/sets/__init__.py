@@ -20,6 +20,6 @@ from roles.sets.operations import stage
 @deploy("Stage the configuration")
 def configure() -> None:
     stage(
-        name="Stage every set under its fingerprint",
+        name="Stage each service's configuration",
         sets=[s for s in roles.rendered().values() if s.service not in ("base", "firewall")],
     )

@@ -33,7 +33,7 @@ class Look(FactBase[MachineSeen | None]):
         try:
             return machine(json.loads(text)) if text.strip() else None
         except OSError as error:
-            raise FactProcessError(f"it could not be looked at: {error}") from error
+            raise FactProcessError(f"it could not be checked: {error}") from error
         except MISSHAPEN as error:
             raise FactProcessError(f"{NONSENSE} ({error})") from error
 

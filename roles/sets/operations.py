@@ -32,7 +32,7 @@ def stage(sets: list[FileSet]) -> Commands:
     seen = read(host)
     missing = [s for s in sets if not (seen and is_staged(s, seen.set_of(s.service)))]
     if not missing:
-        host.noop("every set is staged")
+        host.noop("every configuration is staged")
         return
     # Use standard input: everybody could read an uploaded file, and the passwords in it.
     yield StringCommand(
@@ -156,7 +156,7 @@ def bring_up(
         return []
     commands = []
     if seen is None and wanted.unit:  # without Python, plan.occupied could not check this
-        taken = shlex.quote(f"standfast: {wanted.unit} is there, and somebody else's: remove it")
+        taken = shlex.quote(f"standfast: {wanted.unit} exists, and is not Standfast's: remove it")
         there = f"systemctl cat {wanted.unit} >/dev/null 2>&1"
         commands.append(f"if {there}; then echo {taken} >&2; exit 1; fi")
     if first:

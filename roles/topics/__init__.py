@@ -19,4 +19,4 @@ def start() -> None:
     if host.name == inventory.get_group("kafka")[0].name:
         apply(name="Create and alter the topics", tool=roles.program(), wanted=wanted)
     # This comes last, so that the rerun of an interrupted deploy sets the passwords again.
-    activate(name="Put the topics' list in place", sets=[wanted])
+    activate(name="Install the topic list", sets=[wanted])

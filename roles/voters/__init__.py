@@ -24,7 +24,7 @@ def start(quorum: Quorum | None = None) -> None:
     quorum = quorum or cluster().quorum
     wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline 90"
     activate(
-        name=f"Start {quorum.title}, and wait until it serves",
+        name=f"Start {quorum.title}, and wait until it is serving",
         sets=[roles.rendered()[quorum.service]],
         waits=None if is_narrowed() else {quorum.service: wait},
     )

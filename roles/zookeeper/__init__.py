@@ -25,6 +25,6 @@ def configure() -> None:
         first = part() is Part.ALL and may_bootstrap(voters, others=seen)
     except ValueError as error:
         raise DeployError(f"zookeeper: {error}") from error
-    myid(name="Write the voter's number", number=cluster().voters[host.name].zookeeper_id)
+    myid(name="Write the voter's id", number=cluster().voters[host.name].zookeeper_id)
     if first:
-        bootstrap(name="Let the ensemble begin empty: no voter holds data")
+        bootstrap(name="Initialize an empty ensemble: no voter holds data")

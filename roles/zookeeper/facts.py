@@ -71,13 +71,11 @@ def may_bootstrap(
     having = ", ".join(name for name in voters if name not in empty)
     if not having:
         raise ValueError(
-            f"no voter holds data, and there are Kafka's on {', '.join(brokers)}: an empty "
-            "ensemble would know none of its topics. standfastctl restore brings them back, "
-            "also without a "
-            f"backup; only where its records are wanted no more, move {DATA} away everywhere"
+            f"no voter holds data, but Kafka has data on {', '.join(brokers)}: an empty ensemble "
+            "would know none of its topics. standfastctl restore recovers them, even without a "
+            f"backup; only if you no longer need the records, move {DATA} away on every host"
         )
     raise ValueError(
-        f"{', '.join(empty)} hold no data, {having} does: without a majority that holds data "
-        "nothing elects a leader safely. "
-        "standfastctl status names the command that brings them back"
+        f"{', '.join(empty)} hold no data, {having} does: a leader can be elected safely only by "
+        "a majority that holds data. standfastctl status shows the command that recovers them"
     )

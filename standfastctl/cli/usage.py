@@ -74,7 +74,10 @@ An empty value, as in `--only=$UNSET`, is wrong usage wherever it stands for nam
 
 def overview() -> str:
     """Return the text of `standfastctl --help`."""
-    parts = [f"Usage: {USAGE}", "Install and operate a Kafka cluster that may lose no record."]
+    parts = [
+        f"Usage: {USAGE}",
+        "Install and operate a Kafka cluster that loses no acknowledged record.",
+    ]
     for group in Group:
         rows = ((name, _texts(name)[0]) for name in _of(group))
         parts.append(f"{group}:\n{_columns(rows, max(map(len, COMMANDS)))}")

@@ -5,15 +5,15 @@
 # --- Raised by the machines, and critical. Each has a rule that fires while the alarm is active. ---
 
 last-stand:
-  means: a single broker takes all writes; in a cluster of more than three, some partitions are written with their only live replica
+  means: a single broker accepts all writes; in a cluster of more than three, some partitions are written with their only live replica
   after: 1.2 s
   by: guardian
   do: "[power the other hosts on](operate/two-in-the-morning.md#2-one-replica-takes-the-writes)"
 min-isr-lowered:
-  means: another broker is back, but some topics still take writes with a single replica
+  means: another broker is back, but some topics still accept writes with a single replica
   after: at once
   by: guardian
-  do: wait until the replicas are in sync; if it lasts, `standfastctl status` names the host to power on, and `standfastctl rescue` helps if that host is destroyed
+  do: wait until the replicas are in sync; if it persists, `standfastctl status` names the host to power on, and `standfastctl rescue` helps if that host is destroyed
 offline:
   means: during a last stand, some partitions have no live broker in their ISR
   after: 1.2 s
@@ -27,7 +27,7 @@ unclean-election:
   do: copy that partition's folder on the hosts whose brokers are down before they start, then run `standfastctl audit`
 unsupported-feature:
   only: kraft
-  means: somebody raised `eligible.leader.replicas.version` or `kraft.version`, as `kafka-features.sh upgrade` does
+  means: someone raised `eligible.leader.replicas.version` or `kraft.version`, as `kafka-features.sh upgrade` does
   after: at once
   by: guardian
   do: "[disable the first again; the second cannot be lowered](start/kraft.md#features-that-must-stay-off)"
@@ -37,27 +37,27 @@ gate-kafka:
   by: gate
   do: "[start the other brokers first](operate/operations.md#start-gate)"
 mended-kafka:
-  means: a broker found damaged replicas or [an older disk](operate/older-disks.md) at its start, and is fetching what it lacks
+  means: a broker found damaged replicas or [an older disk](operate/older-disks.md) at its start, and is fetching the missing records
   after: the start
   by: gate
   do: check the host's disk; see [what was moved aside](operate/operations.md#start-gate)
 older-disk:
-  means: a running server's disk and the quorum are of different times, as after a snapshot; the server was killed, so that its start gate repairs that
+  means: a running server's disk is older or newer than the quorum's record of it, as after restoring a snapshot; the server was killed, so that its start gate repairs it
   after: 5 s
   by: probe
   do: it restarts by itself; run `standfastctl status`, and see [older disks](operate/older-disks.md)
 salvage:
-  means: a leader lacks acknowledged records, which a starting broker has kept instead of discarding them
+  means: a leader lacks acknowledged records, which a starting broker has saved instead of discarding them
   after: the start
   by: gate, then probe
-  do: "`standfastctl salvage` lists them, and [sends them again](operate/older-disks.md#salvage)"
+  do: "`standfastctl salvage` lists them, and [resends them](operate/older-disks.md#salvage)"
 truncated:
   means: a running broker discarded committed records, because its leader lacks them
   after: 5 s
   by: probe
   do: "[`standfastctl salvage`](operate/older-disks.md#salvage) shows what is left of them; then run `standfastctl audit`"
 rollback:
-  means: the quorum has gone back in time, because most voters came back with older disks
+  means: the quorum's metadata was rolled back, because most voters came back with older disks
   after: 5 s
   by: probe
   do: "[put the newer disks back, or accept the loss](operate/older-disks.md#most-disks-are-older)"
@@ -90,7 +90,7 @@ no-quorum:
   by: probe
   do: run `standfastctl status`; [power voters on](operate/two-in-the-morning.md#3-writes-fail)
 away-HOST:
-  means: a machine is down, or its broker or voter does not answer or is cut off from the others; one more failure may stop writes
+  means: a machine is down, or its broker or voter is unreachable or cut off from the others; one more failure may stop writes
   after: 3 min
   by: probe
   do: "[power it on](operate/two-in-the-morning.md#1-a-machine-or-server-is-down); if it is on, `standfastctl status` names the journal to read there"
@@ -105,8 +105,8 @@ under-min-isr:
   by: probe
   do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung and was killed, or was left alone because others do not answer either; or its replicas stalled (a full disk kills the fetcher thread, and a broker that reaches no voter hears of no new leader), and the broker was killed once for that
-  after: 12 s; 1 min for stalled replicas
+  means: a broker hung and was killed, or was left alone because others are unreachable too; or its replicas are stuck (a full disk kills the fetcher thread, and a broker that reaches no voter learns of no new leader), and the broker was killed once for that
+  after: 12 s; 1 min for stuck replicas
   by: probe
   do: run `standfastctl status`; the broker restarts by itself, but if others are down, bring them back first
 hang-zookeeper:
@@ -147,7 +147,7 @@ unsafe-topics:
   by: probe
   do: "`standfastctl deploy` repairs it; then [fix the application's settings](develop/applications.md#topics-that-an-application-creates)"
 outgrown:
-  means: a topic, or an application's own topics, take more of a host's disk than their `size`; nothing is deleted, but the disk check no longer holds
+  means: a topic, or an application's own topics, take more of a host's disk than their `size`; nothing is deleted, but the disk may no longer be large enough
   after: 10 min
   by: probe
   do: "raise the [`size`](develop/applications.md#small-topics-kept-for-long), then `standfastctl deploy` and `standfastctl roll`"
@@ -187,7 +187,7 @@ stranger-COLLECTOR:
   by: collector
   do: stop it, or give it its own group; then run `standfastctl audit` and `standfastctl refill`
 damaged-TOPIC:
-  means: a consumer met a corrupt record on the partition's leader, and waits there
+  means: a consumer is stuck at a corrupt record on the partition's leader
   after: at once
   by: collector
   do: "[check that broker's whole log](operate/operations.md#check-every-segment)"
@@ -202,12 +202,12 @@ anew-TOPIC:
   by: collector
   do: find out who did it, and why; the records collected before are in the sinks
 probe:
-  means: the probe failed, and is starting again
+  means: the probe crashed, and is restarting
   after: at once
   by: probe
   do: read `journalctl -u standfast-probe`
 relay-down:
-  means: the relay on a producer's machine is stopped, hangs or keeps crashing; it takes no records, and sends none
+  means: the relay on a producer's machine is stopped, hangs or keeps crashing; it neither accepts nor sends records
   after: 35 s
   by: alert service
   do: read `journalctl -u standfast-relay` there; its spools keep what they hold
@@ -220,14 +220,14 @@ spool-age-TOPIC:
   means: a record has waited in a relay's spool for more than a minute; that machine's disk holds its only copy
   after: 1 min
   by: alert service
-  do: run `standfastctl status`; if the cluster takes writes, read `journalctl -u standfast-relay` on that machine
+  do: run `standfastctl status`; if the cluster accepts writes, read `journalctl -u standfast-relay` on that machine
 spool-full-TOPIC:
   means: a relay's spool is 80% full; at 100% the relay refuses new records
   after: at once
   by: alert service
   do: "[restore writes, or enlarge the spool](operate/two-in-the-morning.md#records-wait-on-a-producer)"
 spool-loss-TOPIC:
-  means: a relay set aside records that Kafka will never take, or found records damaged on its disk; the others are sent
+  means: a relay set aside records that Kafka will never accept, or found records damaged on its disk; the others are sent
   after: at once
   by: alert service
   do: "`standfastctl audit` names them; [resend and dismiss them](develop/sinks.md#audit-from-spool-to-sink)"
@@ -235,7 +235,7 @@ undelivered-HOST:
   means: a machine cannot deliver its alarms to the inventory's `alert`; a monitor sends this one for it
   after: the third failed attempt, 15 s
   by: alert service
-  do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why delivery fails, and ends this alarm once it works"
+  do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why delivery fails, and clears this alarm once it works"
 other:
   means: a server, one of your scripts or a person logged a line at priority crit with any other cause
   after: at once
@@ -288,17 +288,17 @@ controllers:
     unless count(kafka_active_controller{$cluster}) < max(sum by (host) ($controllers_up{$cluster}))
 metadata-lag:
   only: kraft
-  means: a broker no longer follows the metadata log although the quorum serves; it knows old leaders and settings
+  means: a broker no longer follows the metadata log although the quorum is healthy; its leaders and settings are stale
   after: 3 min
   lag: 60
   by: Prometheus
-  do: read `journalctl -u kafka` there, and check its way to the controllers and `standfastctl certs`
+  do: read `journalctl -u kafka` there, and check its network path to the controllers and `standfastctl certs`
   rule: >-
     max by (host) (kafka_metadata_lag_seconds{$cluster}) > 30
     and on () max(standfast_voter_leader{$cluster}) == 1
 metadata-errors:
   only: kraft
-  means: a broker or a controller could not read or apply a metadata record, and runs on with metadata that may be wrong
+  means: a broker or a controller could not read or apply a metadata record, and keeps running with metadata that may be wrong
   after: 30 s
   by: Prometheus
   do: find the ERROR in `journalctl -u 'kafka*'` there; after the fix, `standfastctl reboot HOST` loads the metadata again
@@ -342,7 +342,7 @@ feed-spool:
   after: 90 s
   lag: 90
   by: Prometheus
-  do: "`standfast spool DIR` on its machine says which; then do as for a relay's `spool-age`, `spool-full` or `spool-loss`"
+  do: "`standfast spool DIR` on its machine says which; then follow the steps for a relay's `spool-age`, `spool-full` or `spool-loss`"
   rule: >-  # a deployed relay's spools have their machine's alarms
     count by (feed, topic) (
       standfast_spool_oldest_seconds > 60
@@ -359,7 +359,7 @@ disk-fills:
   means: a disk has less than 20% free, and at the rate of the last six hours it will be full within a day
   after: 5 min
   by: Prometheus
-  do: see with `du -xh --max-depth=2 /` whether Kafka or something else grows; `standfastctl prune` removes Standfast's old files
+  do: "`du -xh --max-depth=2 /` shows whether Kafka or something else is growing; `standfastctl prune` removes Standfast's old files"
   rule: >-
     standfast_disk_free_bytes{$cluster} / standfast_disk_size_bytes{$cluster} < 0.2
     and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0

@@ -53,7 +53,7 @@ MODES: Mapping[Metadata, Mode] = {
         },
     ),
 }
-_ENDS = "standfastctl migrate --dry says how to finish the migration, or to take it back"
+_ENDS = "standfastctl migrate --dry shows how to finish the migration, or to roll it back"
 MIGRATING = {
     **dict.fromkeys(
         ("add", "remove", "move-voter", "secure", "authority", "restore"),

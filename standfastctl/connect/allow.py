@@ -45,5 +45,8 @@ def missing(changes: Iterable[Refusal], again: str = "") -> str:
     found = [one for one in changes if one.allow not in allowed()]
     if not found:
         return ""
-    last = f"if you mean it (--yes does not say so): {command([one.allow for one in found], again)}"
+    last = (
+        "if you intend this (--yes does not confirm it): "
+        f"{command([one.allow for one in found], again)}"
+    )
     return "".join(f"\n  {line}" for line in (*found, last))

@@ -52,7 +52,7 @@ def cluster() -> Cluster:
     for name in sorted(away - found.machines.keys()):
         die(f"without {name}: no such machine{no_such(name, found.machines)}", code=2)
     if not found.nodes.keys() - away:
-        die("without all machines nothing is left", code=2)
+        die("--without excludes every machine", code=2)
     found = at_its_stage(replace(found, without=away))
     return between.read(found, os.environ[VOTERS]) if moving() else found
 
@@ -74,7 +74,7 @@ def _noted(of: Cluster, name: str, read: Callable[[Any], T], command: str) -> T 
     try:
         return read(json.loads(path.read_text("utf-8")))
     except (OSError, KeyError, TypeError, ValueError) as error:
-        then = f"standfastctl {command} --dry asks the machines"
+        then = f"standfastctl {command} --dry reads it from the machines"
         die(f"{path} cannot be read ({error}): remove it; {then}")
 
 

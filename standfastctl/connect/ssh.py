@@ -212,7 +212,7 @@ def run(cluster: Cluster, name: str, command: str, seconds: float = 30) -> str:
     if result.exited:
         shown = command.replace(python(), "python3").replace(f"{PREAMBLE} && ", "")
         shown = shown if len(shown) < 200 else f"{shown[:60]}…"
-        raise RemoteError(f"{name}: `{shown}` ended with {result.exited}: {result.stderr.strip()}")
+        raise RemoteError(f"{name}: `{shown}` exited with {result.exited}: {result.stderr.strip()}")
     return str(result.stdout)
 
 
@@ -229,7 +229,7 @@ def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Res
         )
     except Exception as error:  # fabric, paramiko and socket raise each their own
         why = next(iter(str(error).strip().splitlines()), type(error).__name__)
-        raise Unreachable(f"{name}: cannot be asked over SSH: {why}") from error
+        raise Unreachable(f"{name}: unreachable over SSH: {why}") from error
     if refused := sudo_refused(cluster, result.stderr):
         raise RemoteError(f"{name}: {refused}")
     return result
@@ -250,7 +250,7 @@ def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
     except subprocess.TimeoutExpired:
         raise Unreachable(f"{name}: a new connection did not answer within {seconds:g} s") from None
     if done.returncode:
-        said = (done.stderr.strip().splitlines() or [f"ended with {done.returncode}"])[-1]
+        said = (done.stderr.strip().splitlines() or [f"exited with {done.returncode}"])[-1]
         raise RemoteError(f"{name}: over a new connection: {said}")
 
 
@@ -262,7 +262,7 @@ def session(cluster: Cluster, name: str) -> Channel:
         transport = lent.get(name) or _connected(cluster, name).transport
         channel: Channel = transport.open_session(timeout=deadlines.answering())
     except (OSError, EOFError, paramiko.SSHException) as error:
-        raise Unreachable(f"{name}: cannot be asked over SSH: {error}") from error
+        raise Unreachable(f"{name}: unreachable over SSH: {error}") from error
     return channel
 
 

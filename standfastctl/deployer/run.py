@@ -136,10 +136,10 @@ def _explained(
     hosts = ", ".join(sorted(host.name for host in state.failed_hosts))
     if state.current_stage is StateStage.Execute:
         found = CommandError(f"failed on {hosts}: {progress.operation}")
-        then = f"fix the cause, then {project.command('deploy')} goes on from here"
+        then = f"fix the cause, then run {project.command('deploy')} to resume"
     else:
         found = CommandError(f"failed on {hosts}, and no host was changed")
-        then = f"{project.command('preflight')}; --without leaves out a machine that is down"
+        then = f"{project.command('preflight')}; --without skips a machine that is down"
     found.next = "" if step else then
     return found
 
@@ -147,7 +147,7 @@ def _explained(
 def _interrupted(progress: report.Progress, silently: bool) -> None:
     """End at once: an exception would land in any greenlet. The lock ends with its connections."""
     if not silently:
-        again = f"standfast: next: {project.command('deploy')} goes on from here"
+        again = f"standfast: next: run {project.command('deploy')} to resume"
         start = report.CLEAR if progress.live else ""
         os.write(2, f"{start}standfast: deploy: interrupted\n{again}\n".encode())
     os._exit(INTERRUPTED)

@@ -59,7 +59,9 @@ def main() -> None:
     if word == "reach":
         answers = zip(places, knock(places), strict=True)
         lost = [f"{place[0]}:{place[1]}" for place, said in answers if said not in (OPEN, REFUSED)]
-        look = "nft list set inet standfast refused, there: under which address does this one come?"
+        look = (
+            "nft list set inet standfast refused, there, shows the source address that it rejected"
+        )
         sys.exit(f"standfast: no answer from {', '.join(lost)}; {look}" if lost else 0)
     signal.alarm(LONGEST)
     listeners = held(places)

@@ -144,7 +144,7 @@ def units(names: list[str], properties: Iterable[str]) -> dict[str, dict[str, st
                 shown[name] = f"{shown[name]} {value}" if name in shown else value
         found[shown.get("Id", "")] = shown
     if silent := [name for name in names if not found.get(name, {}).get("ActiveState")]:
-        raise OSError(f"systemd said nothing of {', '.join(silent)}")
+        raise OSError(f"systemd reported nothing for {', '.join(silent)}")
     return found
 
 

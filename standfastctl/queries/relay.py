@@ -53,9 +53,9 @@ def status(listen: str) -> tuple[str, dict[str, Any]]:
             return f"answers {response.status}: {said['error']}", {}
         return "", {one["topic"]: one for one in said["spools"]}
     except OSError as error:
-        return f"does not answer at {listen}: {error.strerror or error}", {}
+        return f"is not responding at {listen}: {error.strerror or error}", {}
     except (http.client.HTTPException, ValueError, KeyError, TypeError):
-        return f"is not what answers at {listen}", {}
+        return f"is not the program that listens at {listen}", {}
 
 
 def read(program: str, spool: Path) -> Any:
@@ -69,7 +69,7 @@ def read(program: str, spool: Path) -> Any:
         return json.loads(done.stdout)
     except ValueError:
         why = done.stderr.strip().rpartition("\n")[2].removeprefix("standfast: ")
-        return {"complaint": why or f"`standfast spool` ended with {done.returncode}"}
+        return {"complaint": why or f"`standfast spool` exited with {done.returncode}"}
 
 
 def look(asked: Mapping[str, Any]) -> dict[str, Any]:

@@ -35,8 +35,12 @@ def refuse_unsupported(task: str) -> None:
         seen = snapshot(ask.everything(cluster, sets, ["machines"], disks=False))
         there = phases.standing(seen.machines).values()
         if there and (now := phases.latest(there)) != cluster.migrating:
-            why = f"the machines are at {phases.named(now)}, which this control node has not noted"
-            no = modes.Unsupported(why, f"standfastctl migrate --dry notes it; then {task} again")
+            why = (
+                f"the machines are at {phases.named(now)}, which this control node has not recorded"
+            )
+            no = modes.Unsupported(
+                why, f"standfastctl migrate --dry records it; then run {task} again"
+            )
     if no:
         connect.die(f"{task}: refused, and nothing was changed: {no.why}\nnext: {no.instead}")
 
@@ -137,7 +141,7 @@ def confirm_discard(task: str, yes: bool, loss: str) -> None:
     """On a terminal, ask before --discard, and exit with 1 unless the operator agrees: its letter
     -d means --dry elsewhere. A script is not asked, as in earlier releases.
     """
-    if not yes and sys.stdin.isatty() and not agreed(task, f"--discard loses {loss}. Go on?"):
+    if not yes and sys.stdin.isatty() and not agreed(task, f"--discard loses {loss}. Continue?"):
         connect.die(f"{task}: declined; nothing was changed")
 
 
@@ -150,7 +154,7 @@ def typed(task: str, prompt: str, wanted: Iterable[str], instead: str = "--yes")
 
 def _answer(task: str, prompt: str, instead: str) -> list[str]:
     if not sys.stdin.isatty():
-        connect.die(f"{task}: nobody can be asked here: {instead}", code=2)
+        connect.die(f"{task}: there is no terminal to ask for confirmation: {instead}", code=2)
     try:
         words = input(prompt).replace(",", " ").split()
     except EOFError:  # Ctrl-D

@@ -51,7 +51,7 @@ def deploy(
                 _run(cluster, names, voters, True, part)
         except OSError:
             later = "later: standfastctl deploy"
-            print(f"standfast: it goes on without {what}; {later}", file=sys.stderr)
+            print(f"standfast: continuing without {what}; {later}", file=sys.stderr)
 
     # Monitors first: one may hold the database that a new host must reach.
     attempt(list(cluster.there(cluster.monitors)), "the monitor")
@@ -83,4 +83,6 @@ def _run(cluster: Cluster, names: Sequence[str], voters: str, quiet: bool, part:
     done = subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, capture_output=quiet)
     if done.returncode:
         sys.stderr.write((done.stderr or b"").decode(errors="replace"))
-        raise RemoteError(f"the deploy ended with {done.returncode}: it says why above")
+        raise RemoteError(
+            f"the deploy failed with exit code {done.returncode}: see its output above"
+        )

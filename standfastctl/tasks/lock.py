@@ -66,8 +66,8 @@ def confirm(task: str) -> None:
     for lock in _entered:
         if not lock.unbroken():
             connect.die(
-                f"{task}: the lock was lost while the question was open, so the answer is not "
-                "acted on\nnext: run the same command again"
+                f"{task}: the lock was lost while waiting for your answer, so the answer is "
+                "ignored\nnext: run the same command again"
             )
 
 
@@ -202,7 +202,7 @@ def _lock(cluster: Cluster, name: str, doing: str) -> Channel:
     if word == LOCKED:
         return channel
     channel.close()
-    raise Held(f"{holder or 'somebody'} is at work, says {name}")
+    raise Held(f"{holder or 'another command'} holds the cluster's lock on {name}")
 
 
 def _line(channel: Channel, name: str) -> str:

@@ -9,6 +9,7 @@ import pytest
 
 from standfast.supervision import some
 from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.observed.seen import TopicsSeen
 
 UNASKED = "cannot be asked: "
 UNSETTABLE = "not settable here: "
@@ -52,3 +53,10 @@ def last_line(text: str) -> str:
 def unasked(who: str, why: object) -> NoReturn:
     """End the check: it could not be made."""
     pytest.fail(f"{UNASKED}{who}: {why}", pytrace=False)
+
+
+def with_settings(seen: TopicsSeen) -> TopicsSeen:
+    """The topics. The check fails where their settings were not read: they may well be right."""
+    if why := seen.complaint or seen.unset:
+        hold([Finding("topics", "the cluster's topics", why, "journalctl -u kafka.service")])
+    return seen

@@ -1,7 +1,7 @@
 # What keeps alarms true, and gets them delivered.
 
 consumers/standfast/supervision.py:
-  tests: [standfast/test_one_line, standfast/test_unread]
+  tests: [standfast/test_supervision, standfast/test_unread]
   without:
     - why: A record's text cannot raise or end an alarm.
       text: '{one_line(line)}'

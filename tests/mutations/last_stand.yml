@@ -10,7 +10,7 @@ consumers/standfast/host/guardian/guardian.py:
       text: self._others = frozenset(config.brokers) - {config.broker_id}
       becomes: self._others = frozenset(config.brokers)
     - why: A look that took long is no ground for a change.
-      text: raise Unknown("the look took too long to act on it")
+      text: raise Unknown("the check took too long to act on")
       becomes: pass
     - why: A guardian that stood still itself believes nothing of what was before.
       text: 'before = {}  # it stood still itself: what was before proves nothing'

@@ -130,7 +130,7 @@ consumers/standfast/host/quorum/registry.py:
       becomes: pass
 
 standfastctl/tasks/__init__.py:
-  tests: [tasks/migration/test_stage_known]
+  tests: [tasks/migration/test_migrate]
   without:
     - why: A control node with a stale note does not write to the wrong quorum.
       text: cluster.migrating and not no

@@ -40,7 +40,7 @@ consumers/standfast/host/probe/decide.py:
       becomes: if False
     - why: A second broker is not ended while another one is silent.
       text: |-
-        return f"other brokers do not answer: {', '.join(missing)}" if missing else ""
+        return f"other brokers are unreachable: {', '.join(missing)}" if missing else ""
       becomes: return ""
 
 consumers/standfast/host/probe/stuck_copies.py:

@@ -24,7 +24,7 @@ standfastctl/tasks/reassignment/throttle.py:
       becomes: "finally:\n        pass"
 
 standfastctl/cluster/reassignment/steps.py:
-  tests: [cluster/reassignment/test_steps]
+  tests: [cluster/reassignment/test_spread]
   without:
     - why: No broker goes while a topic needs it for its copies.
       text: len(most.replicas) <= brokers

@@ -163,7 +163,7 @@ consumers/standfast/collector/sinks/postgresql.py:
       becomes: target_session_attrs="any"
 
 consumers/standfast/collector/collect/dead_letters.py:
-  tests: [standfast/collector/collect/test_dead_letters]
+  tests: [standfast/collector/collect/test_collector]
   without:
     - why: A dead letter counts once the brokers have it.
       text: 'return {key: self._confirmed[key] for key in wanted & self._confirmed.keys()}'

@@ -88,8 +88,8 @@ standfastctl/tasks/roll/roll.py:
       text: return self.shown is None or _staged(self.shown, step) == _staged(seen, step)
       becomes: return True
     - why: A step that is due again ends the roll in place of going round for ever.
-      text: raise Stopped(f"{step.name} is due again though it was made live
-      becomes: print(f"{step.name} is due again though it was made live
+      text: raise Stopped(f"{step.name} changed again after it was applied
+      becomes: print(f"{step.name} changed again after it was applied
 
 standfastctl/tasks/roll/step.py:
   tests: [tasks/roll/test_step]
@@ -110,8 +110,8 @@ standfastctl/tasks/roll/step.py:
       text: self.put_back(step, unwell)
       becomes: raise
     - why: What goes wrong elsewhere puts nothing back.
-      text: 'raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)'
-      becomes: 'raise Unwell(f"{step.name} is well, the rest was not {within}", lacks)'
+      text: 'raise Stopped(f"{step.name} is up; the cluster did not recover in {limit}", lacks)'
+      becomes: 'raise Unwell(f"{step.name} is up; the cluster did not recover in {limit}", lacks)'
     - why: A set counts as good only after its process was healthy with it.
       text: |-
         self.settle(step)

@@ -11,10 +11,10 @@ consumers/standfast/host/gate/broker.py:
       becomes: pass
     - why: A broker does not start where ZooKeeper does not say what is in sync.
       text: |-
-        no start yet", 4)
+        not starting yet", 4)
                     return 1
       becomes: |-
-        no start yet", 4)
+        not starting yet", 4)
                     return 0
     - why: What is damaged is put aside before the broker starts, so that Kafka fetches it anew.
       text: why = why or _mended(data, args, faults.values())
@@ -32,7 +32,7 @@ consumers/standfast/host/gate/broker.py:
       text: answers = _answering(seen.brokers) if foreign and not seen.controlled else frozenset()
       becomes: answers = frozenset(seen.brokers)
     - why: A look that failed is no ground for a start.
-      text: return f"{quorum.title} does not say any more which copies are in sync ({again})"
+      text: return f"{quorum.title} no longer reports which replicas are in sync ({again})"
       becomes: break
 
 consumers/standfast/host/quorum/zookeeper.py:
@@ -175,7 +175,7 @@ consumers/standfast/host/gate/command.py:
       becomes: return broker.run(args)
 
 consumers/standfast/host/gate/held.py:
-  tests: [standfast/host/gate/test_held, standfast/host/gate/test_voter]
+  tests: [standfast/host/gate/test_decide, standfast/host/gate/test_voter]
   without:
     - why: A full disk keeps no alarm back.
       text: 'with suppress(OSError):  # a full disk must not keep an alarm back; its end is not told then'

@@ -12,7 +12,7 @@ from standfast.errors import UserError
 from standfastctl.errors import CommandError, RefusedError, Unreachable, ending
 from standfastctl.tasks.lock import Held
 
-AGAIN = "standfast: next: standfastctl roll goes on from here"
+AGAIN = "standfast: next: run standfastctl roll to resume"
 
 
 @pytest.mark.parametrize(

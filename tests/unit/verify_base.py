@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -168,3 +173,21 @@ def topics(**more: TopicSeen) -> TopicsSeen:
     whole = tuple(Partition(r[0], r, r) for r in ((1, 2, 3), (2, 3, 1), (3, 1, 2)))
     healthy = TopicSeen("trades", whole, {"min.insync.replicas": "2"})
     return TopicsSeen({"trades": healthy, **more})
+
+
+@contextmanager
+def server(context: ssl.SSLContext | None) -> Iterator[str]:
+    """Answers everybody whom its TLS lets in; without TLS everybody."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+
+        def serve() -> None:
+            with suppress(OSError):
+                while True:
+                    sock, _ = listener.accept()
+                    with suppress(OSError), sock:
+                        one = context.wrap_socket(sock, server_side=True) if context else sock
+                        one.sendall(one.recv(100))
+
+        threading.Thread(target=serve, daemon=True).start()
+        yield f"127.0.0.1:{listener.getsockname()[1]}"
+        listener.shutdown(socket.SHUT_RDWR)

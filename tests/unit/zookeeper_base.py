@@ -6,7 +6,10 @@ Each answer is there at once, and has to be waited for with a limit, as kazoo's 
 from __future__ import annotations
 
 import json
+import struct
 import threading
+import zlib
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -168,3 +171,22 @@ def _wrong(kind: str, there: tuple[bytes, int] | None, version: int) -> Exceptio
     if there is None:
         return NoNodeError()
     return None if version in (ANY, there[1]) else BadVersionError()
+
+
+HEAD = struct.pack(">4siq", b"ZKLG", 2, 0)
+ZEROS = bytes(5000)
+
+
+def transaction(zxid: int, size: int = 100) -> bytes:
+    """An entry of the log: a TxnHeader, and what nobody here reads."""
+    content = struct.pack(">qiqqi", 7, 1, zxid, 1_700_000_000_000, 5) + b"A tree's Branch." * size
+    return struct.pack(">qi", zlib.adler32(content), len(content)) + content + b"B"
+
+
+def snapshot(folder: Path, zxid: int) -> Path:
+    content = b"ZKSN" + b"a tree" * 200
+    content += struct.pack(">qi1s", zlib.adler32(content), 1, b"/")
+    content += struct.pack(">qi1s", zlib.adler32(content), 1, b"/")
+    path = folder / f"snapshot.{zxid:x}"
+    path.write_bytes(content)
+    return path

@@ -5,24 +5,15 @@ from __future__ import annotations
 from standfastctl import connect
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.observed.seen import TopicsSeen
 from standfastctl.tasks.plan.topics import differences
 from standfastctl.verify.looks import Looks
-from standfastctl.verify.outcome import hold
-
-
-def with_settings(looks: Looks) -> TopicsSeen:
-    """The topics. The check fails where their settings were not read: they may well be right."""
-    seen = looks.topics()
-    if why := seen.complaint or seen.unset:
-        hold([Finding("topics", "the cluster's topics", why, "journalctl -u kafka.service")])
-    return seen
+from standfastctl.verify.outcome import hold, with_settings
 
 
 def test_every_topic_is_as_declared(looks: Looks) -> None:
     """partitions and settings as declared"""
     name = next(iter(connect.cluster().hosts))
-    seen = with_settings(looks)
+    seen = with_settings(looks.topics())
     hold(
         [
             Finding(
@@ -43,12 +34,12 @@ def test_no_partition_is_offline_or_under_replicated(looks: Looks) -> None:
 
 def test_every_partition_has_the_in_sync_replicas_for_a_write(looks: Looks) -> None:
     """in-sync replicas at least min ISR"""
-    hold(health.writable(with_settings(looks)))
+    hold(health.writable(with_settings(looks.topics())))
 
 
 def test_no_topic_would_be_lost_with_one_machine(looks: Looks) -> None:
     """internal topics on three brokers"""
-    hold(health.on_three(with_settings(looks)))
+    hold(health.on_three(with_settings(looks.topics())))
 
 
 def test_every_partition_is_led_by_its_preferred_leader(looks: Looks) -> None:

@@ -44,13 +44,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--topic", required=True)
     options.add_arguments(parser)
     parser.add_argument("--rate", type=float, default=0.0, help="records a second (default: all)")
-    parser.add_argument("--seconds", type=float, help="stop after so long")
-    parser.add_argument("--ledger", type=Path, help="keep here what was acknowledged")
-    parser.add_argument("--spool", type=Path, metavar="DIR", help="records wait on disk here")
-    parser.add_argument("--spool-bytes", type=int, metavar="N", help="its limit (at first 1 GiB)")
-    parser.add_argument("--resume", action="store_true", help="go on from the ledger or spool")
+    parser.add_argument("--seconds", type=float, help="stop after this many seconds")
+    parser.add_argument("--ledger", type=Path, help="record acknowledgements in this file")
+    parser.add_argument(
+        "--spool", type=Path, metavar="DIR", help="spool records on disk in this folder"
+    )
+    parser.add_argument(
+        "--spool-bytes", type=int, metavar="N", help="the spool's size limit (initially 1 GiB)"
+    )
+    parser.add_argument("--resume", action="store_true", help="resume from the ledger or spool")
     parser.add_argument("--again", action="store_true", help="spool an input a second time")
-    parser.add_argument("--name", default="feed", help="begins the feed's id (default: feed)")
+    parser.add_argument("--name", default="feed", help="prefix of the feed's id (default: feed)")
     parser.add_argument("--settings", type=Path, metavar="FILE", help="producer.properties")
     parser.add_argument("--accept-risk", metavar="REASON", help="send with unsafe settings")
     parser.add_argument("--drain", type=float, default=30.0, help="seconds to wait at the end")

@@ -1,7 +1,7 @@
-"""Show what a spool holds, or send what waits in the spool of a program that is gone.
+"""Show what a spool holds, or send the records that a stopped program left in it.
 
 Exit codes: 0 done; 1 with --drain, a record was set aside or damaged, or the spool stopped;
-2 no spool, or it is in use; 3 with --drain, records still wait.
+2 no spool, or it is in use; 3 with --drain, records are still waiting.
 """
 
 from __future__ import annotations
@@ -35,7 +35,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("folder", type=Path, metavar="DIR")
     parser.add_argument("--json", action="store_true", help="print the state as JSON")
     what = parser.add_mutually_exclusive_group()
-    what.add_argument("--drain", action="store_true", help="send what waits; needs --bootstrap")
+    what.add_argument(
+        "--drain", action="store_true", help="send the waiting records; needs --bootstrap"
+    )
     what.add_argument("--set-aside", action="store_true", help="print those records, as JSON lines")
     what.add_argument(
         "--dismiss", nargs="?", const="", metavar="5-9,12",
@@ -46,7 +48,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--accept-risk", metavar="REASON", help="send with unsafe settings")
     parser.add_argument(
         "--timeout", type=float, default=30.0, metavar="SECONDS",
-        help="give up after so long without an acknowledgement (default 30)",
+        help="give up after this many seconds without an acknowledgement (default 30)",
     )  # fmt: skip
 
 

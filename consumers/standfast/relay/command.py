@@ -1,10 +1,10 @@
-"""Take records over HTTP from applications on this machine; answer once they are on its disk.
+"""Accept records over HTTP from applications on this machine; respond once they are on disk.
 
   POST /topics/TOPIC/records   {"key": "ACME", "value": …} or {"records": [ … ]}
   GET /status                  the state of each spool
 
-It runs without a broker, and sends what waits when one answers. Exits with 0 after SIGTERM, and
-with 1 if a spool has failed. See docs/develop/relay.md.
+It runs without a broker, and sends its backlog once one is reachable. Exits with 0 after SIGTERM,
+and with 1 if a spool has failed. See docs/develop/relay.md.
 """
 
 from __future__ import annotations

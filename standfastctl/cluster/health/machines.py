@@ -46,7 +46,7 @@ def versions(seen: MachineSeen) -> list[Finding]:
     """Find a Python, or a server's Java, that is too old or of an unknown version."""
     runs = [("python3", "python3", "Python", seen.python)]
     runs += [(unit, "java", "Java", version) for unit, version in seen.java.items()]
-    where = f"standfastctl preflight names what to install; {DEPLOY}, then standfastctl reboot"
+    where = f"standfastctl preflight lists what to install; {DEPLOY}, then standfastctl reboot"
     return [
         Finding(what, f"{name} {dotted(LEAST[program])} or newer", version or "unknown", where)
         for what, program, name, version in runs
@@ -58,10 +58,12 @@ def unattended(said: str) -> list[Finding]:
     """Return a finding if automatic updates may reboot the machine; REBOOTS printed `said`."""
     manager, _, settings = said.strip().partition("\n")
     if manager == "apt":
-        where = "grep -r Automatic-Reboot /etc/apt/apt.conf.d: the last file counts"
+        where = "grep -r Automatic-Reboot /etc/apt/apt.conf.d: the last file wins"
         wrong = settings != "false"
         return [Finding(APT_REBOOT, "false", settings or "not set", where)] if wrong else []
-    where = f"set `reboot = never` in {DNF_REBOOT}; standfastctl reboot takes one at a time"
+    where = (
+        f"set `reboot = never` in {DNF_REBOOT}; standfastctl reboot restarts one machine at a time"
+    )
     values = re.findall(r"^reboot\s*[=:]\s*(\S+)", settings, re.MULTILINE)
     return [Finding("dnf-automatic's reboot", "never", v, where) for v in values if v != "never"]
 
@@ -76,7 +78,7 @@ def kernel(sysctl_conf: str, seen: MachineSeen) -> list[Finding]:
         if here is None or here.value != value:
             closed = bool(seen.container) and here is not None and not here.writable
             where = (
-                f"read-only in this container ({seen.container}): set it on the machine outside"
+                f"read-only in this container ({seen.container}): set it on the container's host"
                 if closed
                 else f"sysctl {name}; sysctl --load {SYSCTL}"
             )
@@ -95,16 +97,16 @@ def clock(name: str, seen: Mapping[str, ClockSeen]) -> list[Finding]:
     expected = f"within {MOST_OFF:g} s"
     found = []
     if own.uncertainty > MOST_OFF:
-        now = f"known to {own.uncertainty:.2f} s only: the connection is too slow"
+        now = f"measured only to within {own.uncertainty:.2f} s: the connection is too slow"
         return [Finding("clock", expected, now, f"chronyc tracking, or timedatectl, on {name}")]
     if abs(own.offset) - own.uncertainty > MOST_OFF:
-        where = f"timedatectl on {name}: retention and time stamps go by this clock"
+        where = f"timedatectl on {name}: retention and timestamps depend on this clock"
         if others and abs(middle) > MOST_OFF >= abs(own.offset - middle):
-            where = "the machines agree with each other: it is the control node's clock"
-        now = f"{own.offset:+.2f} s against the control node"
+            where = "the machines agree with each other: fix the control node's clock"
+        now = f"{own.offset:+.2f} s off the control node"
         found.append(Finding("clock", expected, now, where))
     elif others and abs(own.offset - middle) - own.uncertainty > MOST_OFF:
-        now = f"{own.offset - middle:+.2f} s against the other machines"
+        now = f"{own.offset - middle:+.2f} s off the other machines"
         found.append(Finding("clock", expected, now, f"timedatectl on {name}"))
     return found
 
@@ -114,9 +116,9 @@ def synchronised(seen: MachineSeen) -> list[Finding]:
     if seen.synchronised:
         return []
     where = (
-        "timedatectl; is a time server in reach? (systemd-timesyncd, chrony)"
+        "timedatectl; is a time server reachable? (systemd-timesyncd, chrony)"
         if seen.can_synchronise
-        else f"the clock of a container ({seen.container}) is its machine's: look there"
+        else f"a container ({seen.container}) uses its host's clock: check it there"
     )
     return [Finding("clock", "synchronised (NTP)", "not synchronised", where, seen.can_synchronise)]
 
@@ -143,8 +145,8 @@ def room(cluster: Cluster, path: str, seen: MachineSeen) -> list[Finding]:
     if left < needed:
         expected = f"room for {show_size(needed)}: {wanted.days:g} x {show_size(wanted.per_day)}"
         expected += f" + {show_size(wanted.sized)}" if wanted.sized else ""
-        now = f"{show_size(left)}, what Kafka holds already included"
-        where = "du -xh --max-depth=2 / on this machine: what else is there?"
+        now = f"{show_size(left)}, including Kafka's current data"
+        where = "du -xh --max-depth=2 / on this machine shows what else uses the disk"
         found.append(Finding(path, expected, now, where))
     return found + free(path, here)
 
@@ -158,9 +160,16 @@ def free(what: str, seen: DiskSeen) -> list[Finding]:
     """Return a finding if less than a tenth of the disk is free."""
     if not nearly_full(seen.free, seen.size):
         return []
-    expected = f"at least {show_size(disk.LEAST_FREE * seen.size)} free (a tenth)"
-    now = f"{show_size(seen.free)}, and Kafka holds {show_size(seen.used)}"
-    return [Finding(what, expected, now, "free some; or a larger disk, or a shorter promise")]
+    expected = f"at least {show_size(disk.LEAST_FREE * seen.size)} free (10%)"
+    now = f"{show_size(seen.free)}, and Kafka uses {show_size(seen.used)}"
+    return [
+        Finding(
+            what,
+            expected,
+            now,
+            "free some space, use a larger disk, or lower promise.retention_days",
+        )
+    ]
 
 
 def file_system(path: str, seen: MachineSeen) -> list[Finding]:
@@ -170,14 +179,17 @@ def file_system(path: str, seen: MachineSeen) -> list[Finding]:
         return [Finding(path, "a directory", "none", DEPLOY)]
     unsafe = [option for option in here.options if option in UNSAFE]
     if unsafe:
-        now, why = f"mounted with {', '.join(unsafe)}", "a power cut loses what was acknowledged"
-        where = f"findmnt -T {path}; take it out of /etc/fstab: {why}"
+        now, why = (
+            f"mounted with {', '.join(unsafe)}",
+            "a power cut would lose acknowledged records",
+        )
+        where = f"findmnt -T {path}; remove the option from /etc/fstab: {why}"
         return [Finding(path, "barriers, and data=ordered", now, where)]
     if here.kind in GOOD:
         return []
     hidden = bool(seen.container) and here.kind == "overlay"
     where = (
-        "a container's overlay: the disk under it is not seen from in here"
+        "a container's overlay: the underlying disk cannot be checked"
         if hidden
         else f"findmnt -T {path}: put {KAFKA} on a disk of its own with ext4 or XFS"
     )
@@ -192,7 +204,9 @@ def firewall(seen: MachineSeen) -> list[Finding]:
         return [Finding(FIREWALL, "enabled", "not loaded at the next boot", DEPLOY)]
     both = zip_longest(here.meant.splitlines(), here.loaded.splitlines(), fillvalue="")
     meant, loaded = next((m, x) for m, x in both if m != x) if here.loaded else ("", "")
-    expected = meant.strip() or ("no such rule" if loaded else "rules that let in who is declared")
+    expected = meant.strip() or (
+        "no such rule" if loaded else "rules that admit the inventory's addresses"
+    )
     where = f"nft list table inet standfast: who changed it? {DEPLOY}"
     return [Finding("firewall", expected, loaded.strip() or "nothing", where)]
 
@@ -215,7 +229,7 @@ def other_firewalls(
         "firewalld": f"firewall-cmd --permanent --add-port={each}/tcp && firewall-cmd --reload",
     }
     return [
-        Finding(name, "", "is active", f"a packet must pass it too: {command}")
+        Finding(name, "", "is active", f"it must admit the traffic too: {command}")
         for name, command in opens.items()
         if seen.firewall and name in seen.firewall.beside
     ]
@@ -260,13 +274,13 @@ def _listening(places: Mapping[tuple[str, int], str], seen: MachineSeen) -> list
     for (address, port), unit in places.items():
         place = [x for x in seen.listeners if (x.port, x.address) == (port, address)]
         if not any(ours.get(x.pid) == unit for x in place):
-            held = f"{place[0].program} (process {place[0].pid})" if place else "nobody listens"
+            held = f"{place[0].program} (process {place[0].pid})" if place else "no listener"
             where = f"ss -ltnp 'sport = :{port}'; journalctl -u {unit}"
             found.append(Finding(f"{address}:{port}", unit, held, where))
     numbers = {port for _, port in places}
     for x in seen.listeners:
         if (x.address, x.port) not in places and (x.pid in ours or x.port in numbers):
             unit = ours.get(x.pid, f"{x.program} (process {x.pid})")
-            where = f"ss -ltnp 'sport = :{x.port}': nobody should reach it there"
+            where = f"ss -ltnp 'sport = :{x.port}': this port should not be open on that address"
             found.append(Finding(f"{x.address}:{x.port}", "no listener", unit, where))
     return found

@@ -26,7 +26,7 @@ def answers(seen: ProducerSeen) -> list[Finding]:
     """Return a finding if the relay's status is not 200."""
     if not seen.refusal:
         return []
-    return [Finding("the relay", "it takes records", f"it {seen.refusal}", JOURNAL)]
+    return [Finding("the relay", "a relay that accepts records", f"it {seen.refusal}", JOURNAL)]
 
 
 def spools(seen: ProducerSeen) -> Iterator[Finding]:
@@ -60,8 +60,8 @@ def stalled(before: ProducerSeen, after: ProducerSeen) -> list[Finding]:
     return [
         Finding(
             f"{SPOOLS}/{topic}",
-            "records leave it",
-            f"{now.waiting:,} wait, the oldest for {now.seconds:.0f} s, and none is acknowledged",
+            "a spool that drains",
+            f"{now.waiting:,} waiting, the oldest for {now.seconds:.0f} s, and no acknowledgement",
             where,
         )
         for topic, then in before.spools.items()
@@ -82,9 +82,12 @@ def rights(producer: Producer, tls: bool, answer: Answer) -> Iterator[Finding]:
         return
     for topic in producer.topics:
         if "WRITE" not in granted.get(topic, ()):
-            yield Finding(f"topic {topic}", "the relay may write", "it may not", DEPLOY)
+            yield Finding(f"topic {topic}", "write access for the relay", "access denied", DEPLOY)
     for topic, operations in granted.items() if tls else ():
         needed = {"WRITE", "DESCRIBE", "DESCRIBE_CONFIGS"} if topic in producer.topics else set()
         if more := ", ".join(sorted(set(operations) - needed)):
-            look = "once its spool of this topic is empty: standfastctl plan names the deploy"
-            yield Finding(f"topic {topic}", "only the inventory's rights", f"also {more}", look)
+            look = (
+                "once its spool for this topic is empty, run the deploy that standfastctl plan "
+                "shows"
+            )
+            yield Finding(f"topic {topic}", "only the inventory's ACLs", f"also {more}", look)

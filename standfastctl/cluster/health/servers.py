@@ -64,7 +64,7 @@ def ensemble(
         least = others if but in (None, name) else others - 1
         if synced is None or not least <= synced < len(counted):
             why = f"{'unknown' if synced is None else synced} in sync"
-            found.append(Finding(name, f"{others} followers in sync with it", why, where))
+            found.append(Finding(name, f"{others} followers in sync", why, where))
     return found
 
 
@@ -72,13 +72,13 @@ def serves(cluster: Cluster, name: str, voter: VoterSeen | None) -> list[Finding
     """Return a finding if the voter `name` does not answer, or neither leads nor follows."""
     where = f"journalctl -u {cluster.quorum.unit} on {name}"
     if why := voter.complaint if voter else NOT_ASKED:
-        return [Finding(name, "a voter that answers", why, where)]
+        return [Finding(name, "a reachable voter", why, where)]
     if voter and voter.state:
         return []
     if voter and voter.trouble:
         return [Finding(name, "leader or follower", f"a voter that {voter.trouble}", where)]
-    where = f"{where}: it looks for a leader"
-    return [Finding(name, "leader or follower", "serves nobody", where)]
+    where = f"{where}: it is in a leader election"
+    return [Finding(name, "leader or follower", "not serving", where)]
 
 
 def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
@@ -89,7 +89,7 @@ def membership(cluster: Cluster, name: str, seen: VoterSeen) -> list[Finding]:
     lacks, more = (
         ", ".join(sorted(of)) or "nothing" for of in (expected - actual, actual - expected)
     )
-    shown = seen.complaint or f"{more} in place of {lacks}"
+    shown = seen.complaint or f"{more} instead of {lacks}"
     where = modes.advice(cluster, "move-voter")
     return [Finding(name, f"the inventory's {len(expected)} voters", shown, where)]
 
@@ -102,13 +102,13 @@ def registered(cluster: Cluster, seen: Registry, but: Host | None = None) -> lis
     missing controller. The broker of `but` may be missing.
     """
     if seen.complaint:
-        where = "standfastctl verify again once it serves"
-        return [Finding("brokers", f"{cluster.quorum.title}'s list of them", seen.complaint, where)]
+        where = "run standfastctl verify again once it is serving"
+        return [Finding("brokers", f"{cluster.quorum.title}'s broker list", seen.complaint, where)]
     hosts = cluster.there(cluster.hosts).values()
     found = [f for h in hosts if h != but for f in registration(cluster, seen, h)]
     for number, address in strangers(cluster, seen).items():
-        expected = "no such broker: the inventory has none"
-        where = "stop it, or name its host in the inventory"
+        expected = "only the inventory's brokers"
+        where = "stop it, or add its host to the inventory"
         found.append(Finding(f"broker {number}", expected, f"registered at {address}", where))
     if not has_controller(cluster, seen):
         expected, now = "one of the inventory's brokers", str(seen.controller or "none")
@@ -171,7 +171,7 @@ def answers(name: str, seen: BrokerSeen) -> list[Finding]:
     """Return a finding if the broker on the host `name` does not answer when asked directly."""
     if not seen.complaint:
         return []
-    return [Finding(name, "a broker that answers", seen.complaint, BROKER.format(name))]
+    return [Finding(name, "a reachable broker", seen.complaint, BROKER.format(name))]
 
 
 def knows_all(
@@ -188,9 +188,9 @@ def knows_all(
     if not apart:
         return []
     lacks = [f"broker {n} at {wanted[n]}" for n in apart if n in wanted]
-    more = [f"it knows broker {n} at {seen.brokers[n]}" for n in apart if n in seen.brokers]
-    shown = "; ".join([*([f"it does not know {listed(lacks)}"] if lacks else []), *more])
-    return [Finding(name, "a broker that knows all others", shown, BROKER.format(name))]
+    more = [f"its metadata has broker {n} at {seen.brokers[n]}" for n in apart if n in seen.brokers]
+    shown = "; ".join([*([f"its metadata lacks {listed(lacks)}"] if lacks else []), *more])
+    return [Finding(name, "a broker that sees all the others", shown, BROKER.format(name))]
 
 
 # --- topics ---
@@ -233,9 +233,9 @@ def whole(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
         if p.leader < 0:
             return "no leader"
         behind = sorted(p.behind.difference(but))
-        return f"not in sync on brokers {few(behind)}" if behind else ""
+        return f"out of sync on brokers {few(behind)}" if behind else ""
 
-    where = "journalctl -u kafka.service on the brokers that lack; they catch up by themselves"
+    where = "journalctl -u kafka.service on the lagging brokers; they catch up automatically"
     return _lacking(seen, lack, "a leader and all replicas in sync", where)
 
 
@@ -247,7 +247,7 @@ def writable(seen: TopicsSeen) -> list[Finding]:
         if topic.min_isr is None
     ]
     for name, which in short(seen).items():
-        shown = f"fewer on partitions {few(which)}: nothing can be written there"
+        shown = f"fewer on partitions {few(which)}: writes to them fail"
         expected = f"at least {seen.topics[name].min_isr} in-sync replicas"
         found.append(Finding(name, expected, shown, TOPICS))
     return found or unread(seen)
@@ -255,16 +255,16 @@ def writable(seen: TopicsSeen) -> list[Finding]:
 
 def on_three(seen: TopicsSeen) -> list[Finding]:
     """Find internal topics without 3 replicas and min ISR 2, and others with a single replica."""
-    where = "kafka-reassign-partitions.sh; a death would take what has a single copy"
+    where = "kafka-reassign-partitions.sh; one failure would lose a partition with a single replica"
     found = [
-        Finding(name, "replication 2 at least", "1", where)
+        Finding(name, "a replication factor of at least 2", "1", where)
         for name in single(seen)
         if not name.startswith("__")
     ]
     for topic in (t for t in seen.topics.values() if t.name.startswith("__")):
         copies = min((len(p.replicas) for p in topic.partitions), default=0)
         if copies < INTERNAL_REPLICAS:
-            expected = f"replication {INTERNAL_REPLICAS} at least"
+            expected = f"a replication factor of at least {INTERNAL_REPLICAS}"
             found.append(Finding(topic.name, expected, str(copies), where))
         if topic.min_isr != INTERNAL_MIN_ISR:
             setting = f"min.insync.replicas={INTERNAL_MIN_ISR}"
@@ -281,12 +281,12 @@ def preferred(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
     def lack(p: Partition) -> str:
         if not p.replicas or p.leader == p.replicas[0] or p.replicas[0] in but:
             return ""
-        return f"led by {p.leader} in place of {p.replicas[0]}"
+        return f"led by {p.leader} instead of {p.replicas[0]}"
 
     where = (
-        "after a broker's return Kafka moves them back by itself, within "
-        "leader.imbalance.check.interval.seconds; at once: kafka-leader-election.sh "
-        "--election-type preferred --all-topic-partitions"
+        "Kafka moves leaders back within leader.imbalance.check.interval.seconds of a broker's "
+        "return; to do it now: kafka-leader-election.sh --election-type preferred "
+        "--all-topic-partitions"
     )
     return _lacking(seen, lack, "its preferred leader", where)
 
@@ -310,5 +310,5 @@ def unread(seen: TopicsSeen) -> list[Finding]:
     """Return a finding if the topics could not be read, or there are none."""
     if not seen.complaint and seen.topics:
         return []
-    shown = seen.complaint or "no topic at all"
+    shown = seen.complaint or "no topics"
     return [Finding("topics", "the cluster's topics", shown, EVERY_BROKER)]

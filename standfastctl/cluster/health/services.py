@@ -47,8 +47,10 @@ def supervised(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
         for name, expected, actual in unitfile.differences(_unit(wanted, seen), shown):
             found.append(Finding(unit, f"{name}={expected}", actual, where))
         if shown.get("NeedDaemonReload") == "yes":
-            now = "its file has changed since"
-            found.append(Finding(unit, "loaded as it is", now, "systemctl daemon-reload"))
+            now = "a unit file that changed since it was loaded"
+            found.append(
+                Finding(unit, "the current unit file loaded", now, "systemctl daemon-reload")
+            )
     return found
 
 
@@ -66,11 +68,11 @@ def current(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
         now = ", ".join(f"{name} {value or 'none'}" for name, value in names.items())
         where = DEPLOY
         if here.staged and here.current and wanted.unit:
-            why = ", ".join(_changed(here)) or "it was not restarted since"
+            why = ", ".join(_changed(here)) or "it has not been restarted since"
             runs, staged = texts(here, here.running or here.current), texts(here, here.staged)
-            how = "only a restart brings it" if difference(runs, staged).restart else "no restart"
+            how = "needs a restart" if difference(runs, staged).restart else "no restart"
             where = f"what differs: {why} ({how}); standfastctl roll"
-        expected = "staged, current and running one set"
+        expected = "the same configuration staged, current and running"
         found.append(Finding(wanted.service, expected, f"stale: {now}", where))
     return found
 
@@ -113,7 +115,9 @@ def limits(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             # A container's init that may not raise limits silently passes on its own.
             ceiling = not seen.may_raise_limits and files == seen.most_open_files
             where_now = (
-                "the container's own limit; on a machine of its own it holds" if ceiling else where
+                "the container's own limit, which does not apply on a real machine"
+                if ceiling
+                else where
             )
             found.append(Finding(unit, f"{wish} open files", str(files), where_now, not ceiling))
         score = unitfile.oom_score_adjust(text)
@@ -131,7 +135,7 @@ def class_data(server: str, state: str, there: bool) -> list[Finding]:
     """
     if state in ("activating", "active") or (there and state != "failed"):
         return []
-    found = "none that fits: a start takes twice the CPU"
+    found = "none that matches: a start takes twice the CPU"
     where = f"journalctl -u {server}-classes; systemctl restart {server}-classes"
     return [Finding(f"{server}.service", "a class-data archive", found, where)]
 
@@ -140,9 +144,9 @@ def native_crypto(server: str, mapped: str) -> list[Finding]:
     """Return a finding if the native crypto provider is not among a server's `mapped` files."""
     if "libamazonCorrettoCryptoProvider" in mapped:
         return []
-    found = "Java's own code, which takes more CPU"
+    found = "Java's built-in TLS, which takes more CPU"
     where = f"standfastctl roll, if it is stale; otherwise journalctl -u {server}"
-    return [Finding(f"{server}.service", "TLS by the native library", found, where)]
+    return [Finding(f"{server}.service", "TLS through the native library", found, where)]
 
 
 def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
@@ -180,8 +184,10 @@ def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             digests = {n: f.digest for n, f in here.files.get(here.current, {}).items()}
             # An older probe runs as root until its roll.
             if here.current not in (fingerprint(user, digests) for user in (wanted.user, "root")):
-                what, where = f"{folder}/current", f"{DEPLOY}, then restart what runs on it"
-                found.append(Finding(what, "files of its fingerprint", "edited by hand", where))
+                what, where = f"{folder}/current", f"{DEPLOY}, then restart the service"
+                found.append(
+                    Finding(what, "files that match their fingerprint", "edited by hand", where)
+                )
     return found
 
 
@@ -194,7 +200,7 @@ def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]
     if there is None:
         return "the file", "no such file"
     if name not in wanted.files:
-        return "no such file", "a file that was not rendered"
+        return "no such file", "a file that Standfast did not write"
     if name in wanted.secrets or there.text is None:
         return "the rendered secret", SECRET
     ours, theirs = wanted.files[name].splitlines(), there.text.splitlines()
@@ -202,7 +208,7 @@ def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]
         if line[0] != line[1]:
             shown = ["the end of the file" if text is None else repr(text) for text in line]
             return f"line {number}: {shown[0]}", shown[1]
-    return "its line ends", "others"
+    return "the rendered line endings", "others"
 
 
 def links(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
@@ -252,7 +258,7 @@ def owned(expected: Mapping[str, str], seen: MachineSeen) -> list[Finding]:
 def unpacked(expected: Iterable[str], seen: MachineSeen) -> list[Finding]:
     """Return a finding for each expected archive that was not unpacked completely."""
     missing = [path for path in expected if path not in seen.whole]
-    return [Finding(path, "unpacked to its end", "not", DEPLOY) for path in missing]
+    return [Finding(path, "a fully unpacked archive", "none", DEPLOY) for path in missing]
 
 
 def _services(sets: Iterable[FileSet]) -> dict[str, FileSet]:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 NOT_ASKED = "was not asked"
 # The complaint about a machine that nothing was ever deployed on.
-BARE = "nothing of Standfast is installed there"
+BARE = "Standfast is not installed there"
 
 
 # --- the cluster, over the voters' and the brokers' own protocols ---

@@ -55,7 +55,7 @@ from standfastctl.cluster.observed.seen import (
 
 Answer = Mapping[str, Any]
 T = TypeVar("T")
-NONSENSE = "an answer that makes no sense"
+NONSENSE = "an invalid response"
 MISSHAPEN = (KeyError, ValueError, TypeError, AttributeError)  # what reading such an answer raises
 LAST_STAND = "/standfast/last-stand"  # in ZooKeeper: the guardians' record
 UNIT = {
@@ -208,7 +208,9 @@ def _topics(answer: Answer) -> TopicsSeen:
     }
     if silent := [name for name, topic in found.items() if not topic.partitions]:
         raise ValueError(f"no partition of {silent[0]}")  # each topic has one at least
-    untold = (f"nobody told those of {name}" for name, t in found.items() if not t.settings)
+    untold = (
+        f"no settings were reported for {name}" for name, t in found.items() if not t.settings
+    )
     allowed = frozenset((who, kind, on, what) for who, kind, on, what in answer.get("grants", ()))
     limited = {(who, what): int(most) for who, what, most in answer.get("quotas", ())}
     unset = answer.get("unset") or next(untold, "")
@@ -269,7 +271,7 @@ def machine(answer: Answer) -> MachineSeen:
     if "complaint" in answer:
         raise OSError(answer["complaint"])
     if answer["sets"] and not answer["units"]:
-        raise OSError("systemd did not say how its units are")
+        raise OSError("systemd did not report the state of its units")
     # Other programs write these two records, with other keys than our classes have.
     records = {
         "last_stand": last_stand(answer.get("last_stand")),

@@ -69,15 +69,17 @@ LOSSES = (
     ),
     Loss(
         "message.timestamp.type", _gains("createtime"),
-        "Kafka deletes records early if their producer dates them in the past",
+        "Kafka deletes records early if their producer sets timestamps in the past",
     ),
     Loss(
         "unclean.leader.election.enable", _gains("true"),
-        "a replica that lacks records may lead, and the others then delete theirs", "unclean",
+        (
+"an out-of-sync replica may become leader, and the others then truncate their logs"
+), "unclean",
     ),
 )  # fmt: skip
 OFFSETS = Loss("offsets.retention.minutes", _lower, "Kafka deletes idle groups' offsets sooner")
-UNASKED = "Kafka could not be asked whether it still holds replicas"
+UNASKED = "Kafka could not be queried for replicas that it still holds"
 
 
 def needed(
@@ -144,7 +146,7 @@ def of_topics(cluster: Cluster, machines: Machines, changes: Topics) -> Iterator
             why = f"the application could delete the records of {change['found']}"
             what, instead = (
                 f"creates {change['topic']}",
-                "take another prefix, unless they are its own",
+                "use another prefix, unless those topics are its own",
             )
             yield Refusal(
                 (), what, "not granted", "granted", why, instead, f"adopt:{change['topic']}"
@@ -217,7 +219,8 @@ def _of_brokers(before: Deployed, changes: Topics) -> Iterator[Refusal]:
         if change["kind"] == "broker" and int(number := change["topic"]) in before.broker_ids:
             yield Refusal(
                 (), f"broker {number}", "deployed", "not in the inventory",
-                f"it holds {change['found']} replicas, and the other machines would forget it",
+                f"it holds {change['found']} replicas, and the other machines would drop it from "
+"their configuration",
                 f"{STALE} standfastctl remove drains a broker first", f"broker:{number}",
             )  # fmt: skip
 
@@ -245,11 +248,11 @@ def _of_peers(
                 # A dead machine's sockets linger for minutes, except at these two ports, where
                 # ZooKeeper closes them with the session.
                 live = port in (client, follower)
-                why = "a broker or voter that the inventory lacks runs there" if live else ""
+                why = "a broker or voter that is not in the inventory runs there" if live else ""
             elif securing and (address in own or not new or admitted(new, address, client)):
                 why = ""  # fab secure moves Standfast's own clients from port to port itself
             elif port in closing:
-                why = f"the brokers would stop listening at port {port}"
+                why = f"the brokers would stop listening on port {port}"
             elif new and not admitted(new, address, port):
                 why = f"the firewall would drop its next connection to port {port}"
             elif port == cluster.ports.kafka_external and (lost := _lost(cluster, name, machine)):
@@ -261,7 +264,7 @@ def _of_peers(
                 why = ""
             if why:
                 yield Refusal(
-                    (name,), f"peer {address}", "connected", "shut out", why, STALE,
+                    (name,), f"peer {address}", "connected", "locked out", why, STALE,
                     f"peer:{address}",
                 )  # fmt: skip
 

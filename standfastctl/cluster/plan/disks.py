@@ -14,7 +14,7 @@ from standfastctl.cluster.files.layout import DATA, METADATA
 from standfastctl.cluster.model import Cluster, Phase
 from standfastctl.cluster.words import listed
 
-STATUS = "standfastctl status names the command that brings them back"
+STATUS = "standfastctl status shows the command that recovers them"
 
 
 @dataclass(frozen=True)
@@ -56,19 +56,19 @@ def may_begin(cluster: Cluster, seen: Mapping[str, Disks]) -> bool:
         return False  # a first deploy that ended during the first election
     if logs:
         raise ValueError(
-            f"the controllers of {listed(empty)} hold no metadata, unlike {listed(logs)}: without "
-            f"a majority that holds it nothing elects a leader safely; {STATUS}"
+            f"the controllers of {listed(empty)} hold no metadata, unlike {listed(logs)}: a "
+            f"leader can be elected safely only by a majority that holds it; {STATUS}"
         )
     if down:
         raise ValueError(
-            f"no controller that was asked holds metadata, and {listed(down)} may hold the "
-            "cluster's data: deploy with every machine up. If they are lost, standfastctl status "
-            "names the way back"
+            f"no reachable controller holds metadata, and {listed(down)} may hold the cluster's "
+            "data: deploy with every machine up. If they are lost, standfastctl status shows how "
+            "to recover"
         )
     raise ValueError(
-        f"no controller holds metadata, and there are Kafka's data on {listed(brokers)}: an empty "
-        "quorum would know none of its topics. standfastctl restore brings them back; only where "
-        f"its records are wanted no more, move {DATA} away everywhere"
+        f"no controller holds metadata, but Kafka has data on {listed(brokers)}: an empty quorum "
+        "would know none of its topics. standfastctl restore recovers them; only if you no longer "
+        f"need the records, move {DATA} away on every host"
     )
 
 
@@ -86,8 +86,8 @@ def cluster_id(cluster: Cluster, seen: Mapping[str, Disks], new: str = "") -> st
         each = "; ".join(f"{one} on {listed(places)}" for one, places in held.items())
         raise ValueError(
             f"the disks are formatted for different clusters ({each}): move away the directories "
-            "that are not this cluster's"
+            "that belong to another cluster"
         )
     if not (found := next(iter(held), new)):
-        raise ValueError(f"no machine that was asked has the cluster's id; {STATUS}")
+        raise ValueError(f"no reachable machine has the cluster id; {STATUS}")
     return found

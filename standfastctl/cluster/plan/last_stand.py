@@ -13,17 +13,17 @@ from standfastctl.cluster.words import listed
 LAST_STAND, ENSEMBLE = "last stand", "ensemble"
 STANDS = (LAST_STAND, ENSEMBLE)  # the `what` of these refusals
 WHY = (
-    "one disk holds the only copy of what is written now, and the topics' min.insync.replicas and "
-    "flush.messages are the guardian's until every partition has its copies in sync"
+    "new records are on one disk only, and the guardian controls the topics' min.insync.replicas "
+    "and flush.messages until every partition has its replicas in sync"
 )
-INSTEAD = "bring the other hosts back first, or replace them: standfastctl status says how"
+INSTEAD = "bring the other hosts back first, or replace them: standfastctl status shows how"
 NARROWED = (
-    "{}'s ensemble is narrowed, and a voter that starts with the inventory's could make a "
+    "{}'s ensemble is narrowed, and a voter started with the inventory's voter list could form a "
     "second one"
 )
 REJOIN = (
-    "bring the others back first, by standfastctl rejoin or standfastctl replace: "
-    "standfastctl status says which"
+    "bring the others back first, with standfastctl rejoin or standfastctl replace: standfastctl "
+    "status shows which"
 )
 
 

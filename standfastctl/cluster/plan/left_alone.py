@@ -27,8 +27,8 @@ def surplus(changes: Topics, allowed: Collection[str]) -> tuple[Topics, list[str
     """
     left = [c for c in changes if c["kind"] == "surplus" and SURPLUS + c["topic"] not in allowed]
     return [change for change in changes if change not in left], [
-        f"{change['what']}, and no entry says so: verify fails until "
-        f"standfastctl deploy --allow={SURPLUS}{change['topic']} removes that"
+        f"{change['what']}, which is not in the inventory: verify fails until standfastctl deploy "
+        f"--allow={SURPLUS}{change['topic']} removes it"
         for change in left
     ]
 
@@ -42,8 +42,8 @@ def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
         if not name.startswith("__") and not own.covers(name)
     ]
     return found + [
-        f"{host}: {unit} is not in the inventory, and stays; to end it: systemctl stop {unit}, "
-        f"then systemctl disable {unit}"
+        f"{host}: {unit} is not in the inventory, and is left alone; to stop it: systemctl stop "
+        f"{unit}, then systemctl disable {unit}"
         for host, machine in seen.machines.items()
         for unit in machine.consumer_units
         if unit not in cluster.units(host).values()
@@ -52,9 +52,8 @@ def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
 
 def _strangers(cluster: Cluster, seen: Snapshot) -> list[str]:
     return [
-        f"broker {number} ({at}) is registered, and the inventory has no such host: it is left "
-        "alone, and keeps its replicas; name it, or move them (kafka-reassign-partitions.sh) and "
-        "stop it"
+        f"broker {number} ({at}) is registered, but not in the inventory: it is left alone, and "
+        "keeps its replicas; add it, or move them (kafka-reassign-partitions.sh) and stop it"
         for number, at in strangers(cluster, seen.registry).items()
     ]
 
@@ -78,6 +77,6 @@ def _undeclared(cluster: Cluster, seen: Snapshot) -> list[str]:
         if (who, what) not in limited and who not in denied
     ]
     return [
-        f"{what}, and no entry says so: it is left alone; {tool} takes it away"
+        f"{what}, which is not in the inventory: it is left alone; to remove it: {tool}"
         for what, tool in found
     ]

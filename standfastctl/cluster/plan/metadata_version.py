@@ -62,7 +62,10 @@ def refusals(
         return [Refusal((), KEY, now, wanted or "not set", FINAL, f'write "{now}"')]
     if not wanted or wanted == noted or not is_older(now, wanted):
         return []
-    instead = f'two rolls do it: write "{now}", standfastctl deploy, standfastctl roll; then this'
+    instead = (
+        f'it takes two rolls: set "{now}", standfastctl deploy, standfastctl roll; then this '
+        "version"
+    )
     late = behind(cluster, seen, wanted).items()
     return folded([Refusal((name,), KEY, now, wanted, why, instead) for name, why in late])
 
@@ -75,9 +78,11 @@ def behind(cluster: Cluster, seen: Machines, version: str) -> dict[str, str]:
     for name in cluster.nodes:
         runs = _runs(cluster, name, seen[name]) if name in seen else [""]
         if older := [release for release in runs if release and is_older(release, version)]:
-            found[name] = f"its Kafka {older[0]} does not know that yet, and could not start again"
+            found[name] = (
+                f"its Kafka {older[0]} does not support that version, and could not restart"
+            )
         elif not all(runs):
-            found[name] = "which Kafka it runs is not known, and an older one could not start again"
+            found[name] = "its Kafka version is unknown, and an older one could not restart"
     return found
 
 
@@ -92,7 +97,7 @@ def raising(cluster: Cluster, seen: Snapshot) -> list[Step]:
     if not pending(cluster, seen.registry.features):
         return []
     old, new = finalized(seen.registry.features), cluster.controller.metadata_version
-    why = f"{FINAL}: no Kafka older than {new} starts afterwards."
+    why = f"{FINAL}: no Kafka older than {new} can start afterwards."
     change = Change(f"{FEATURE}: {old} -> {new}", why, "", FEATURE, old, new, live=True)
     hosts = tuple(cluster.voters)
     return [Step(hosts, CONTROLLER, UNITS[CONTROLLER], "apply", False, False, (change,))]
@@ -104,11 +109,11 @@ def stands(cluster: Cluster, seen: Snapshot) -> list[str]:
     runs = sorted({release for name, of in machines for release in _runs(cluster, name, of)} - {""})
     if not now or not any(is_older(now, release) for release in runs):
         return []
-    then = "the next roll closes it"
+    then = "the next roll finalizes the upgrade"
     if not pending(cluster, seen.registry.features):
-        then = f"a newer {KEY} closes it"
+        then = f"a newer {KEY} finalizes the upgrade"
     what = f"the servers run Kafka {listed(runs)} with metadata version {now}"
-    return [f"{what}: the way back to Kafka {now} is open; {then}"]
+    return [f"{what}: a downgrade to Kafka {now} is still possible; {then}"]
 
 
 def _runs(cluster: Cluster, name: str, machine: MachineSeen) -> list[str]:

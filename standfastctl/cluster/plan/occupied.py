@@ -17,7 +17,7 @@ from standfastctl.cluster.observed.look_at import LOST, PLACES
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.refused import Refusal
 
-OTHERS = "name another machine, or stop and remove it there"
+OTHERS = "use another machine, or stop and remove it there"
 
 
 def refusals(
@@ -45,8 +45,11 @@ def _of_machine(
         own = machine.processes.get(UNITS[server])
         for x in machine.listeners:
             if x.port == port and x.address in (LOOPBACK, "*") and not (own and own.pid == x.pid):
-                why = "another program listens there, and a JVM whose agent cannot does not start"
-                instead = f"name another port as ports.{server.removeprefix('kafka-')}_agent"
+                why = (
+                    "another program listens there, and the JVM does not start if its agent "
+                    "cannot bind the port"
+                )
+                instead = f"set another port in ports.{server.removeprefix('kafka-')}_agent"
                 yield f"{x.address}:{port}", x.program, f"{server}'s agent", why, instead
     if cluster.external_bootstrap and name in cluster.hosts:  # at every deploy: it may be new
         own, port = machine.processes.get(UNITS["kafka"]), cluster.ports.kafka_external
@@ -54,7 +57,7 @@ def _of_machine(
             there = x.port == port and x.address in (cluster.hosts[name].address, "*")
             if there and not (own and own.pid == x.pid):
                 why = "another program listens there"
-                instead = "name another port as ports.kafka_external"
+                instead = "set another port in ports.kafka_external"
                 yield f"{x.address}:{port}", x.program or "in use", UNITS["kafka"], why, instead
     if producer := cluster.producers.get(name):  # at every deploy: `listen` may change
         own, at = machine.processes.get(RELAY_UNIT), producer.listen.rpartition(":")[0].strip("[]")
@@ -74,18 +77,18 @@ def _of_machine(
         held = [x for x in listeners if x.port in ports.get(s.service, ())]
         others = f"{OTHERS}; {ADOPTING}" if s.service in PLACES else OTHERS
         if there and not link.startswith(SETS):
-            why = "a unit of that name is there, and would be replaced"
-            yield unit, "somebody else's", "Standfast's", why, others
+            why = "a unit of that name exists, and would be replaced"
+            yield unit, "not Standfast's", "Standfast's", why, others
         elif held:
             what = f"{held[0].address}:{held[0].port}"
             yield what, held[0].program or "in use", unit, "another program listens there", others
         for place in PLACES.get(s.service, ()):
             if to := machine.links.get(place):
-                why = "the probe writes below /var/lib alone, and would take the disk for dead"
+                why = "the probe can write only below /var/lib, and would report the disk as failed"
                 instead = f"mount the disk there, or bind {to} (mount --bind)"
                 yield place, f"a link to {to}", "a directory", why, instead
         if s.service == "kafka" and LOST in machine.folders:
-            why = "Kafka does not start beside a lost+found"
+            why = "Kafka does not start with a lost+found in its data directory"
             yield DATA, "a disk's top", "a directory on it", why, f"mount the disk at {KAFKA}"
 
 
@@ -102,8 +105,8 @@ def _other_clusters(cluster: Cluster, seen: Mapping[str, MachineSeen]) -> list[R
     return [
         Refusal(
             (name,), f"{name}: cluster.id", identity, common[0][0],
-            f"its data are another cluster's, and no {server} of this one starts on them",
-            f"move {place} away there: it gets its copies from the others; {ADOPTING}",
+            f"its data belong to another cluster, and this cluster's {server} cannot start on them",
+            f"move {place} away there: it then replicates from the others; {ADOPTING}",
         )
         for (name, service), identity in ids.items()
         for server, place in [disks[service]]

@@ -39,7 +39,7 @@ from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.cluster.words import listed
 
 Sets = Mapping[str, Sequence[FileSet]]
-LISTED = "the list of topics and rights; what changes in Kafka is under Topics"
+LISTED = "the list of topics and ACLs; see Topics for what changes in Kafka"
 CONTEXT = 4  # lines around a change: a setting's reason stands above it
 
 
@@ -178,25 +178,25 @@ def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) ->
     found = _identities(cluster, seen, bare)
     for host, machine in seen.machines.items():
         if machine.firewall and not machine.firewall.holds and host not in bare:
-            found.append(Mend((host,), "the firewall: its rules are loaded"))
+            found.append(Mend((host,), "firewall: load its rules"))
         if host in cluster.producers:
             for unit in producers.restarts(sets[host], machine):
-                found.append(Mend((host,), f"{unit}: is restarted at once, with its new files"))
+                found.append(Mend((host,), f"{unit}: restart now, with its new files"))
         elif machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
-            found.append(Mend((host,), "the firewall: is taken away, the inventory has none"))
+            found.append(Mend((host,), "firewall: remove it, since the inventory has none"))
         for wanted in sets[host] if host not in bare else []:
             here = machine.set_of(wanted.service)
             for path in wanted.unlinked(machine.links):
-                found.append(Mend((host,), f"{path}: is linked to the set in use"))
+                found.append(Mend((host,), f"{path}: link it to the current configuration"))
             if wanted.unit is None:
                 continue
             if not machine.runs(wanted.unit):
                 if here.good is None:
-                    found.append(Mend((host,), f"{wanted.unit}: is started for the first time"))
+                    found.append(Mend((host,), f"{wanted.unit}: start it for the first time"))
                 elif here.current == wanted.fingerprint or host in cluster.producers:
-                    found.append(Mend((host,), f"{wanted.unit}: does not run, and is started"))
+                    found.append(Mend((host,), f"{wanted.unit}: not running; start it"))
             if here.good is not None and not machine.is_enabled(wanted.unit):
-                found.append(Mend((host,), f"{wanted.unit}: is started at boot again"))
+                found.append(Mend((host,), f"{wanted.unit}: enable it at boot"))
     return folded(found)
 
 
@@ -205,7 +205,7 @@ def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[M
         return []
     signs, now = authorities(cluster.security.authority), datetime.fromtimestamp(seen.at, UTC)
     return [
-        Mend((host,), f"identity {identity.name}: {why}; it is made anew{_restarted(identity)}")
+        Mend((host,), f"identity {identity.name}: {why}; reissue it{_restarted(identity)}")
         for host, machine in seen.machines.items()
         if host not in bare
         for identity, why in due(
@@ -215,23 +215,26 @@ def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[M
 
 
 def _restarted(identity: Identity) -> str:
-    return f", and {identity.restarts} is restarted" if identity.restarts else ""
+    return f", and restart {identity.restarts}" if identity.restarts else ""
 
 
 def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:
     topic, what, old, new = (change[key] for key in ("topic", "what", "found", "expected"))
     if change["kind"] == "create":
-        return Change(f"{topic}: to be created with {new}")
+        return Change(f"{topic}: create it with {new}")
     if change["kind"] == "unset":
         why = "The inventory no longer sets it."
         return Change(f"{topic}: {what}: {old} -> the brokers' default", why, setting=what, old=old)
     if change["kind"] == "repair":
-        why = "An application created the topic so, and one failure could lose or stop its writes."
+        why = (
+            "An application created the topic this way, and one failure could lose or stop its "
+            "writes."
+        )
         return Change(f"{topic}: {what}: {old} -> {new}", why, setting=what, old=old, new=new)
     if change["kind"] in ("surplus", "revoke"):
-        return Change(f"{what}: that is removed")
+        return Change(f"{what}: remove that")
     if change["kind"] == "password":
-        return Change(f"{topic}: its password is set")
+        return Change(f"{topic}: set its password")
     if change["kind"] == "quota":
         return Change(f"{topic}: {what}: {old or 'no limit'} -> {new}", old=old, new=new)
     if change["kind"] == "partitions":
@@ -257,7 +260,9 @@ def _upgrade(seen: Snapshot, rolled: Sequence[Step]) -> list[str]:
     """Return a note on an upgrade of Kafka whose protocol version is not raised yet."""
     stands = upgrade.stands(seen.machines.values())
     raises = any(change.setting == PROTOCOL for step in rolled for change in step.changes)
-    return [f"{stands}; the next roll closes it" if raises else stands] if stands else []
+    return (
+        [f"{stands}; the next roll finalizes the upgrade" if raises else stands] if stands else []
+    )
 
 
 def _waiting(cluster: Cluster, seen: Snapshot, of: Sequence[Step]) -> list[str]:
@@ -265,8 +270,8 @@ def _waiting(cluster: Cluster, seen: Snapshot, of: Sequence[Step]) -> list[str]:
     if not cluster.without:
         return []
     pairs = [(host, step.service) for step in of if not step.down for host in step.hosts]
-    away = f"{listed(sorted(cluster.without))}: was not asked, as you say; what it misses is due"
-    again = "when it is back: standfastctl plan says what"
+    away = f"{listed(sorted(cluster.without))}: skipped (--without); its changes stay pending"
+    again = "when it is back, standfastctl plan shows them"
     return [f"{away} {again}", *held_back(cluster, seen.topics, pairs)]
 
 

@@ -38,8 +38,8 @@ def revoked(cluster: Cluster, machines: Mapping[str, MachineSeen]) -> Iterator[R
         if lists and own.common != name and own.subject not in lists:
             yield Refusal(
                 (), f"producer {name}", "may write", "revoked",
-                "it is left out, so its records wait in its spools until a deploy reaches it",
-                "deploy on it too, for its next certificate", f"producer:{name}",
+                "it is skipped, so its records wait in its spools until a deploy reaches it",
+                "deploy to it too, so that it gets its next certificate", f"producer:{name}",
             )  # fmt: skip
 
 
@@ -61,8 +61,8 @@ def dropped(cluster: Cluster, machines: Mapping[str, MachineSeen]) -> Iterator[R
         if address not in (one.address for one in cluster.producers.values()):
             yield Refusal(
                 (), f"producer {name} at {address}", "deployed", "not in the inventory",
-                "records may wait in its spools, and it would be neither watched nor renewed, nor "
-                "admitted by the firewall",
+                "records may be waiting in its spools, and it would lose its monitoring, its "
+"certificate renewal and its access through the firewall",
                 f"is this inventory out of date? If not, empty its spools first ({DOCS})",
                 f"producer:{name}",
             )  # fmt: skip

@@ -166,7 +166,10 @@ def _of_phases(cluster: Cluster, seen: Mapping[str, MachineSeen], staging: bool)
     wanted, there = cluster.migrating or Migrating(cluster.phase), phases.standing(seen)
     about = fixed()["a migration" if cluster.migrating else "metadata"]
     if cluster.migrating and not there:
-        why, instead = "nothing runs that could migrate", "take `zookeeper` out of the inventory"
+        why, instead = (
+            "there is no running cluster to migrate",
+            "remove `zookeeper` from the inventory",
+        )
         return [Refusal((), "metadata", "nothing", phases.named(wanted), why, instead)]
     if cluster.migrating and (staging or wanted == phases.latest(there.values())):
         return []  # any deploy may complete the stage that an interrupted one began
@@ -189,10 +192,8 @@ def _of_stages(cluster: Cluster, seen: Mapping[str, MachineSeen], securing: bool
     about, new = fixed()["security"], stages.named(cluster.stage)
     there = {n: at for n, of in seen.items() if (at := stages.reached(of)) is not None}
     if cluster.securing and not there:
-        why = "a move to TLS is noted, and nothing runs on these machines"
-        return [
-            Refusal((), "security", "nothing", new, why, "standfastctl secure --dry forgets it")
-        ]
+        why = "a move to TLS is recorded, but nothing runs on these machines"
+        return [Refusal((), "security", "nothing", new, why, "standfastctl secure --dry clears it")]
     most = 1 if securing or cluster.stage in there.values() else 0
     return [
         Refusal((name,), "security", stages.named(stage), new, about.why, about.instead)
@@ -220,7 +221,9 @@ def _of_protocol(
         return []
     speak = next(iter(older.values())).protocol
     # A broker that is down comes back with its old Kafka.
-    behind = {n: "its Kafka was not asked: perhaps it" for n in cluster.hosts if n not in seen}
+    behind = {
+        n: "its Kafka could not be queried: perhaps it" for n in cluster.hosts if n not in seen
+    }
     behind |= {
         name: f"Kafka {kafka.version}".strip()
         for name, kafka in older.items()
@@ -276,7 +279,7 @@ def of_topics(changes: Iterable[Mapping[str, Any]]) -> list[Refusal]:
             change["expected"],
             # In a deploy a host reports the change; an older version there sends only `sentence`.
             change.get("why") or change["sentence"],
-            change.get("instead") or "put it back",
+            change.get("instead") or "revert it",
         )
         number = change.get("partition")
         partitions.setdefault(refusal, []).extend([] if number is None else [number])

@@ -21,8 +21,9 @@ def notes(sets: Mapping[str, Sequence[FileSet]], registry: Registry) -> list[str
         tested = ".".join(map(str, ours))
         found.append(
             f"warning: Kafka {version} is newer than {tested}, with which the gates and guardians "
-            "were tested, and its archive may have an older Netty, lz4 or snappy than Standfast's: "
-            f"name build/dist/kafka-{tested}.tar as kafka.archive, or upgrade Standfast"
+            "were tested, and its archive may have an older Netty, lz4 or snappy than "
+            f"Standfast's: set build/dist/kafka-{tested}.tar as kafka.archive, or upgrade "
+            "Standfast"
         )
     if registry.unknown:
         found.append(

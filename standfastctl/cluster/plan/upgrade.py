@@ -19,5 +19,5 @@ def stands(machines: Iterable[MachineSeen]) -> str:
         return ""
     runs = listed(sorted({k.version or "of an unknown version" for k in found}))
     speak = listed(sorted({k.protocol for k in found}))
-    back = f"the way back to Kafka {older[0]} is open"
+    back = f"a downgrade to Kafka {older[0]} is still possible"
     return f"the brokers run Kafka {runs} with protocol {speak}: {back}"

@@ -62,7 +62,7 @@ def too_few(partitions: Iterable[Copies], brokers: int) -> str:
     most = max(partitions, key=lambda of: len(of.replicas), default=None)
     if most is None or len(most.replicas) <= brokers:
         return ""
-    return f"{most.topic} keeps {len(most.replicas)} copies, and {brokers} brokers would be left"
+    return f"{most.topic} has {len(most.replicas)} replicas, and {brokers} brokers would be left"
 
 
 def coming(moves: Iterable[Move]) -> Counter[int]:
@@ -82,7 +82,7 @@ def too_full(moves: Sequence[Move], disks: Mapping[int, tuple[int, int]]) -> dic
         size, free = disks.get(broker, (0, 0))
         if nearly_full(free - more, size) or not size:
             found[broker] = (
-                f"{show_size(more)} come, {show_size(free)} of {show_size(size)} are free, "
-                "and a tenth must stay so"
+                f"{show_size(more)} would arrive, {show_size(free)} of {show_size(size)} are "
+                "free, and 10% must stay free"
             )
     return found

@@ -107,10 +107,11 @@ def elsewhere(record: Narrowed, seen: Mapping[str, Sight]) -> Refused | None:
     serving = [n for n, s in seen.items() if s.mode and s.members != frozenset(record.voters)]
     if not serving:
         return None
-    why = f"a quorum serves, with other voters than the last stand's: {listed(serving)} says so"
-    return Refused(
-        f"{why}. To narrow it now would make a second ensemble beside it", "standfastctl status"
+    why = (
+        "a quorum is serving with other voters than the last stand's, according to "
+        f"{listed(serving)}"
     )
+    return Refused(f"{why}. Narrowing now would create a second ensemble", "standfastctl status")
 
 
 def last_stand(
@@ -125,38 +126,42 @@ def last_stand(
     dead = [name for name in seen if name not in left]
     serving = [name for name in left if seen[name].mode]
     if serving:
-        why = f"{cluster.quorum.title} serves, with a quorum: {listed(serving)} says so"
+        why = f"{cluster.quorum.title} has a quorum, according to {listed(serving)}"
         return Refused(
-            f"{why}. No last stand is needed: the guardian does what is", "standfastctl status"
+            f"{why}. No last stand is needed: the guardian keeps writes available",
+            "standfastctl status",
         )
     if host not in left:
         hosts = [name for name in left if name in cluster.hosts]
-        there = f"those that can be are {listed(hosts)}" if hosts else "nor can any other host"
-        why = f"{host} cannot be looked at ({seen[host].complaint}); {there}"
+        there = f"reachable: {listed(hosts)}" if hosts else "no other host is reachable either"
+        why = f"{host} is unreachable ({seen[host].complaint}); {there}"
         return Refused(why, f"standfastctl last-stand {hosts[0]}" if hosts else f"ssh {host}")
     ill = {name: seen[name].fault for name in left if seen[name].fault}
     empty = [name for name in left if not seen[name].holds]
     used = [name for name in left if name not in ill and name not in empty]
     if not used and not dead:
         return Refused(
-            "no voter has its data any more", "standfastctl restore, with a backup or without"
+            "every voter has lost its data", "standfastctl restore, with or without a backup"
         )
     if host not in used:
         what = ill.get(host) or "it holds no data"
         why = f"{cluster.quorum.title}'s data on {host} cannot be used: {what}"
-        other = "switch another machine on: one whose data are whole must lead"
+        other = "switch another machine on: the leader needs intact data"
         return Refused(why, f"standfastctl last-stand {used[0]}" if used else other)
     if len(used) > len(cluster.voters) // 2:
-        why = f"{listed(used)} are there, {len(used)} of {len(cluster.voters)}: enough for a quorum"
-        return Refused(why, "standfastctl status: it says why they have none")
+        why = f"{listed(used)} are up, {len(used)} of {len(cluster.voters)}: enough for a quorum"
+        return Refused(why, "standfastctl status: it shows why they have none")
     for name in dead:
         if cluster.voters[name].fence and not fenced:
             continue  # it will be off
         hearing = [other for other in left if name in seen[other].hears]
         if seen[name].answers or hearing:
             who = listed(["the control node", *hearing] if seen[name].answers else hearing)
-            why = f"{name} lives: it answers {who}, and cannot be looked at: {seen[name].complaint}"
-            return Refused(why, f"ssh {name}; mend it, or switch it off")
+            why = (
+                f"{name} is alive: it responds to {who}, but cannot be checked over SSH: "
+                f"{seen[name].complaint}"
+            )
+            return Refused(why, f"ssh {name}; fix it, or switch it off")
     newest = max(seen[name].begins or (seen[name].epoch, seen[name].zxid) for name in used)
     return Narrow(tuple(used), tuple(dead), *newest)
 
@@ -172,9 +177,11 @@ def rejoin(
     record, mine = record_of(seen), seen[host]
     if record is None:
         if silent := [name for name, s in seen.items() if s.complaint]:
-            why = f"no last stand is known, and {listed(silent)} could not be asked"
+            why = f"no last stand is recorded, and {listed(silent)} could not be reached"
             return Refused(why, "standfastctl status")
-        return Refused("no last stand is under way: nobody has to come back", "standfastctl status")
+        return Refused(
+            "no last stand is in progress: there is nothing to rejoin", "standfastctl status"
+        )
     # After an interrupted rejoin a machine has the wider record, but does not serve with it yet.
     inside = tuple(name for name in _names(cluster, record.voters) if name != host)
     if refused := _out_of_reach(host, inside, seen):
@@ -195,7 +202,7 @@ def rejoin(
         and number in mine.record.voters
     )
     if not begun and not any(seen[name].mode for name in inside):
-        why = f"{cluster.quorum.title} does not serve on {listed(inside)}"
+        why = f"{cluster.quorum.title} is not serving on {listed(inside)}"
         return Refused(why, f"journalctl -u {cluster.quorum.unit} on {listed(inside)}")
     if number not in of and not settled:
         return _interrupted(cluster, inside, seen)
@@ -214,9 +221,9 @@ def _names(cluster: Cluster, numbers: Iterable[int]) -> list[str]:
 def _out_of_reach(host: str, inside: Sequence[str], seen: Mapping[str, Sight]) -> Refused | None:
     """Refuse where `host`, or a machine of the narrowed ensemble, could not be looked at."""
     if why := seen[host].complaint:
-        return Refused(f"{host} cannot be looked at: {why}", f"switch {host} on")
+        return Refused(f"{host} is unreachable: {why}", f"switch {host} on")
     if away := [name for name in inside if seen[name].complaint]:
-        why = f"{listed(away)} cannot be looked at: what was written since lies there"
+        why = f"cannot reach {listed(away)}, where the records written since the last stand are"
         return Refused(why, f"switch {listed(away)} on")
     return None
 
@@ -226,7 +233,7 @@ def _interrupted(cluster: Cluster, inside: Sequence[str], seen: Mapping[str, Sig
     serving = [s.members for s in seen.values() if s.mode]
     late = [n for n in inside if any(cluster.voters[n].voter_id not in of for of in serving)]
     which = next((n for n in late if seen[n].record), inside[-1])
-    return Refused(f"the return of {which} was interrupted", f"standfastctl rejoin {which}")
+    return Refused(f"the rejoin of {which} was interrupted", f"standfastctl rejoin {which}")
 
 
 def _diverged(
@@ -250,8 +257,9 @@ def _diverged(
     if mine.mode and cluster.voters[host].voter_id in mine.members:
         who = listed(_names(cluster, sorted(mine.members)))
         why = (
-            f"{host} serves in an ensemble of its own ({who}): two clusters take writes. Stop "
-            f"the applications, and keep the disks of all: what {who} took is on theirs"
+            f"{host} is serving in an ensemble of its own ({who}): two clusters accept writes "
+            f"(split brain). Stop the applications, and keep every disk: the records that {who} "
+            "accepted are only on theirs"
         )
         return Refused(why, "docs/operate/two-in-the-morning.md, 5: an ensemble of its own")
     newer = mine.epoch > record.epoch
@@ -260,7 +268,7 @@ def _diverged(
     later = f"epoch {mine.epoch}, the last stand's began after {record.epoch}"
     what = f"was in a later quorum ({later})" if newer else NEVER_HAD
     more = f": {'; '.join(mine.changes[:NAMED])}" if mine.changes else ""
-    why = f"{host} {what}{more}. What was acknowledged on the strength of that would be lost"
+    why = f"{host} {what}{more}. Records acknowledged under those changes would be lost"
     copy = f"copy {KAFKA} of {host}; then " if host in cluster.hosts else ""
     return Refused(why, f"{copy}standfastctl rejoin {host} --discard")
 
@@ -269,7 +277,7 @@ def following(cluster: Cluster, members: Sequence[int]) -> str:
     """Return the operator's next step after a rejoin, or after a last stand began."""
     host = next_to_rejoin(cluster, members)
     return (
-        f"when {host} is mended, switch it on, and: standfastctl rejoin {host}"
+        f"when {host} is fixed, switch it on, then: standfastctl rejoin {host}"
         if host
         else "standfastctl status"
     )

@@ -99,7 +99,7 @@ def election(
     whole = [host for host in found.isr if host in found.copies and not found.copies[host].fault]
     if whole:
         return (
-            f"{listed(whole)} has all of it, and its machine answers: start its broker "
+            f"{listed(whole)} has a complete replica, and its machine is up: start its broker "
             f"(journalctl -u kafka.service on {listed(whole)})"
         )
     # A start gate truncates a damaged replica to its intact part; a running broker does not.
@@ -110,22 +110,22 @@ def election(
     }
     if not used and set(found.replicas) <= set(gone):
         return (
-            "every replica was destroyed, with all its records. It can begin empty: "
-            f"standfastctl replace {','.join(gone)} --discard"
+            "every replica was destroyed, with all its records. To start it empty: standfastctl "
+            f"replace {','.join(gone)} --discard"
         )
     if not used:
-        return f"no copy can be used: {_why(found)}; switch on whoever holds one"
+        return f"no usable replica: {_why(found)}; switch on a host that has one"
     known_to_be = {*found.isr, *found.copies, *gone}
     if others := [host for host in found.replicas if host not in known_to_be]:
         destroyed = ",".join([*gone, *others])
         return (
-            f"{listed(others)} could not be asked, and may hold more: switch it on first, or where "
-            f"its disk is destroyed as well: standfastctl rescue --gone {destroyed}"
+            f"{listed(others)} could not be reached, and may hold more records: switch it on "
+            f"first, or if its disk is destroyed too: standfastctl rescue --gone {destroyed}"
         )
     best = max(used, key=lambda host: (used[host].epoch, used[host].end, host in found.alive))
     if best not in found.alive and best not in held:  # Kafka would elect a shorter replica
         return (
-            f"{best} has the most of it, and its broker is not registered: start it "
+            f"{best} has the most complete replica, but its broker is not registered: start it "
             f"(journalctl -u kafka.service on {best})"
         )
     end = used[best].end
@@ -137,16 +137,16 @@ def election(
 def lost(found: Stranded, of: Election) -> str:
     """Describe the records that an election loses."""
     if of.host in found.isr and not of.held:
-        now = f"{of.host} is in sync, and nobody elected it yet"
-        return f"{found.name}: {now}: no more is lost by that"
-    gone = f"{found.name}: what was acknowledged from offset {of.end} on is lost for the log"
+        now = f"{of.host} is in sync, but has not been elected yet"
+        return f"{found.name}: {now}: electing it loses nothing more"
+    gone = f"{found.name}: records acknowledged from offset {of.end} on are lost from the log"
     if of.known is None:
         return (
-            f"{gone}; nobody that could be asked knows of any. A feed's ledger does: "
+            f"{gone}; no reachable machine knows of any. To check against a feed's ledger: "
             "standfastctl audit"
         )
     readers = [name for name, at in found.read.items() if at > of.end]
-    stored = f"; the sinks of {listed(readers)} hold what they had read of it" if readers else ""
+    stored = f"; the sinks of {listed(readers)} keep those that they had read" if readers else ""
     count = of.known - of.end
     return f"{gone}: offsets {of.end} to {of.known - 1} at least, {count:,}{stored}"
 

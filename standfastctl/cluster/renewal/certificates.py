@@ -76,9 +76,9 @@ def wrong(
     if why := misnamed(identity, found):
         return why
     if found.not_valid_after_utc - now < LEFT:
-        return f"is valid until {found.not_valid_after_utc:%Y-%m-%d}"
+        return f"expires on {found.not_valid_after_utc:%Y-%m-%d}"
     if any(files.get(name) != text for name, text in beside(identity, authorities).items()):
-        return "believes other authorities"
+        return "trusts other authorities"
     return ""
 
 

@@ -81,18 +81,20 @@ def held(
     found = [_ends(own.not_valid_after_utc, now, do)]
     if stale:
         found.append(
-            (f"its process shows another one until it restarts: {RENEW} -i {identity}", DUE)
+            (f"its process presents another one until it restarts: {RENEW} -i {identity}", DUE)
         )
     serials = {}
     for place, answer in (servers or {}).items():
         other = loaded(answer.get("certificate", ""))
         serials[place] = number(other) if other else ""
         if other is None:
-            found.append((f"{place} shows none: {answer.get('complaint', 'nonsense')}", BAD))
+            found.append(
+                (f"{place} presents none: {answer.get('complaint', 'invalid response')}", BAD)
+            )
         elif other != own:
             ended = other.not_valid_after_utc <= now
-            what = "one that has ended" if ended else "another one"
-            found.append((f"{place} shows {what}: {RENEW}", BAD if ended else DUE))
+            what = "an expired one" if ended else "another one"
+            found.append((f"{place} presents {what}: {RENEW}", BAD if ended else DUE))
     return Held(
         machine,
         identity,
@@ -136,8 +138,8 @@ def handed_out(name: str, subject: str, ends: int, now: datetime) -> Held:
 def _ends(until: datetime, now: datetime, do: str) -> tuple[str, int]:
     left = until - now
     if left <= timedelta():
-        return f"has ended: {do}", BAD
-    return (f"ends within {SOON.days} days: {do}", DUE) if left < SOON else ("", GOOD)
+        return f"has expired: {do}", BAD
+    return (f"expires within {SOON.days} days: {do}", DUE) if left < SOON else ("", GOOD)
 
 
 def number(of: x509.Certificate) -> str:

@@ -103,7 +103,7 @@ def lives(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
     voters = [seen.voter(name) for name in others]
     silent = (seen.voter(n).complaint for n in others if not losses.is_begun(seen, n))
     if why := next(filter(None, silent), seen.registry.complaint):
-        return f"not all could be asked: {why}"
+        return f"some queries failed: {why}"
     following = sum(voter.state == "follower" for voter in voters)
     if any((voter.synced or 0) > following for voter in voters):
         return f"{cluster.quorum.title}'s leader has one follower more than the other voters"
@@ -134,7 +134,7 @@ def smaller(new: Size, others: Iterable[Size]) -> str:
     )
     if new.cores >= least.cores and new.memory >= 0.9 * least.memory:
         return ""
-    return f"it has {new}, each of the others {least} at least"
+    return f"it has {new}; each of the others has at least {least}"
 
 
 def copied(
@@ -168,7 +168,7 @@ def unsettled(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
         return str(found[0])
     for name in names:
         if down := [u for u in cluster.units(name).values() if not seen.machines[name].runs(u)]:
-            return f"{down[0]} does not run on {name}"
+            return f"{down[0]} is not running on {name}"
     single = health.partitions(seen.topics, lambda _, p: len(p.isr) < min(2, len(p.replicas)))
     stand = last_stand(seen)
     if stand and set(stand.topics) - single.keys():

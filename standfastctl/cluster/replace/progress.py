@@ -23,7 +23,7 @@ class Progress:
     def sentence(self, first: Progress, seconds: float) -> str:
         """Describe the progress, with the time left going by `first`, seen `seconds` ago."""
         done = f"{show_size(self.total - self.left)} of {show_size(self.total)}"
-        said = f"{self.copies - self.behind} of {self.copies} copies in sync, {done}"
+        said = f"{self.copies - self.behind} of {self.copies} replicas in sync, {done}"
         came = first.left - self.left
         if came <= 0 or seconds <= 0:
             return said

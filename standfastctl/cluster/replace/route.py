@@ -23,10 +23,10 @@ from standfastctl.cluster.words import Places, listed, places
 class Route(Enum):
     """How new machines get into the cluster."""
 
-    JOIN = "the voters have a quorum: they join it, and their replicas are filled"
+    JOIN = "the voters have a quorum: the new machines join it, and their replicas catch up"
     NARROW = "the voters with data are a minority: they become the ensemble first"
     RESTORE = "no voter has data: they are installed, and `standfastctl restore` follows"
-    ANEW = "no broker's disk is left: the cluster begins empty"
+    ANEW = "no broker's disk is left: the cluster starts empty"
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ def route(
     outside = losses.removed(cluster, seen)
     others = [name for name in cluster.present if name not in (*names, *outside)]
     if silent := [name for name in others if seen.silence(name)]:
-        why = f"{silent[0]} cannot be asked: {seen.silence(silent[0])}"
+        why = f"{silent[0]} is unreachable: {seen.silence(silent[0])}"
         without = command(names, {*cluster.without, *silent}, discard) + flags
         return Wait(why, f"switch {listed(silent)} on; if that takes days: {without}")
     if not any(losses.has_log(seen, name) for name in cluster.hosts):
@@ -80,18 +80,18 @@ def route(
         *returned(cluster, seen.registry),
         *health.unread(seen.topics),
     ]:
-        return Wait(f"another machine is ill: {ill[0]}", f"standfastctl status; then {again}")
+        return Wait(f"another machine is unhealthy: {ill[0]}", f"standfastctl status; then {again}")
     return _partitions(cluster, names, seen, discard, again) or Route.JOIN
 
 
 def _anew(cluster: Cluster, names: Sequence[str], discard: bool) -> Route | Refused:
     """Decide where no machine that answers has a broker's data."""
     if away := sorted(cluster.without - cluster.producers.keys()):
-        why = f"no machine that answers has a broker's data, and {listed(away)} was not asked"
+        why = f"no reachable machine has a broker's data, and {listed(away)} could not be checked"
         return Refused(why, f"switch {listed(away)} on; if destroyed, replace that as well")
     why = (
         "no broker's disk is left: all records of the log, the SQLite sinks and the consumers' "
-        "offsets are lost. A PostgreSQL sink keeps what it stored. The cluster can begin empty"
+        "offsets are lost. A PostgreSQL sink keeps what it stored. The cluster can start empty"
     )
     return Route.ANEW if discard else Loss(why, command(names, discard=True))
 
@@ -102,9 +102,9 @@ def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Ref
     unseen = members if holders else list(cluster.nodes)
     if away := [name for name in unseen if name in cluster.without]:
         why = f"{cluster.quorum.title} has no quorum, and {listed(away)} may hold the newest data"
-        return Refused(why, f"switch {listed(away)} on; or else standfastctl status")
+        return Refused(why, f"switch {listed(away)} on; otherwise run standfastctl status")
     if 2 * len(holders) > len(members):
-        why = f"{cluster.quorum.title} has no leader, though {listed(holders)} have its data"
+        why = f"{cluster.quorum.title} has no leader, although {listed(holders)} have its data"
         return Wait(why, f"standfastctl status; then {again}")
     if no := modes.of(cluster).refused.get("last-stand"):
         return Refused(f"{cluster.quorum.title} has no quorum; {no.why}", no.instead)
@@ -130,8 +130,8 @@ def _partitions(
         return Refused(why, f"switch {hosts} on; if that cannot be done: standfastctl rescue")
     if last := health.partitions(seen.topics, lambda _, p: stranded(p)):
         why = (
-            f"only destroyed disks were in sync for {places(last)}: what the other replicas had "
-            "not fetched is lost. The rescue names the offsets, and asks"
+            f"only destroyed disks were in sync for {places(last)}: records that the other "
+            "replicas had not fetched are lost. The rescue shows the offsets, and asks first"
         )
         which = ",".join(f"{topic}/{n}" for topic in last for n in last[topic]) if lost else "all"
         gone = f" --gone={','.join(empty.values())}" if empty else ""
@@ -139,14 +139,14 @@ def _partitions(
         return Loss(why, f"{rescue}; then {again}")
     if lost and not discard:
         why = f"every replica of {places(lost)} was destroyed: all records there are lost"
-        return Loss(f"{why}, and these can begin empty", f"{again} --discard")
+        return Loss(f"{why}, and these partitions can start empty", f"{again} --discard")
     # Do not require min ISR: a new machine's replica may be what restores it.
     excused = dead | {host.broker_id for name, host in cluster.hosts.items() if name in names}
     if late := health.partitions(
         seen.topics,
         lambda _, p: bool(alive & set(p.isr)) and (p.leader < 0 or bool(p.behind - excused)),
     ):
-        why = f"{places(late)} has no leader yet, or a replica elsewhere is not in sync"
+        why = f"{places(late)} has no leader yet, or a replica elsewhere is out of sync"
         return Wait(why, f"standfastctl status --watch; then {again}")
     return None
 

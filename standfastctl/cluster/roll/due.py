@@ -108,17 +108,23 @@ def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Du
         if down or apart.restart or not difference.reachable(settings, there.settings, mode):
             kind = "restart"
             settings = difference.corrections(new, new, there.settings, *known)
-        why = ["it runs on a set that is not on the host any more"]
+        why = ["it runs with a configuration that is no longer on the host"]
         if runs in here.files:
             why = changes(_shown(wanted, old), _shown(wanted, new)) or _hidden(wanted)
     elif here.current != here.staged:
-        why = ["it runs with what is staged; at its next start it would not"]
+        why = ["it runs with the staged configuration, but its next start would use another"]
     elif settings:
         why = [_correction(name, value, there.settings) for name, value in settings.items()]
     elif here.good != here.staged and down:
-        kind, why = "restart", ["it does not run, and was not seen healthy with what is staged"]
+        kind, why = (
+            "restart",
+            ["it is not running, and has not passed a health check with the staged configuration"],
+        )
     elif here.good != here.staged:
-        kind, why = "confirm", ["it runs with it, and was not seen healthy since"]
+        kind, why = (
+            "confirm",
+            ["it runs with the staged configuration, but has not passed a health check since"],
+        )
     else:
         return None
     return Due(
@@ -128,7 +134,10 @@ def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Du
 
 def _correction(name: str, value: str | None, there: Mapping[str, str]) -> str:
     if value is None:
-        return f"{name}: {there[name]} was set on the running broker; its file decides again"
+        return (
+            f"{name}: {there[name]} was set on the running broker; the value in its file applies "
+            "again"
+        )
     return f"{name}: {there.get(name, 'nothing')} -> {value} on the running broker"
 
 

@@ -30,13 +30,15 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
     whole = step.service in WHOLE
     found = asked(seen, step.host) or ([] if whole else told(seen.machines[step.host], step))
     if stand := last_stand(seen):
-        where = "standfastctl status: the other hosts come first"
-        shown = f"{survivor(cluster, stand)} takes, or took, writes alone"
+        where = "standfastctl status: bring the other hosts back first"
+        shown = f"{survivor(cluster, stand)} is, or was, accepting writes alone"
         found.append(Finding("cluster", "no last stand", shown, where))
     if of := narrowed(seen.machines.values()):
         shown = f"{cluster.quorum.title}'s ensemble is narrowed to {listed(inside(cluster, of))}"
         found.append(
-            Finding("ensemble", "all of its voters", shown, "standfastctl rejoin, one by one")
+            Finding(
+                "ensemble", "all of its voters", shown, "standfastctl rejoin, one machine at a time"
+            )
         )
     if step.service in AIDES:
         return found
@@ -49,7 +51,7 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         found += health.ensemble(view, seen.voters_of(cluster, service), but=mine)
     if harm := waits(cluster, seen.topics, step.host, step.service):
         where = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
-        found.append(Finding(step.name, "a restart that harms nobody", harm, where))
+        found.append(Finding(step.name, "a restart that is safe", harm, where))
     own = cluster.hosts.get(step.host) if whole or step.service == "kafka" else None
     found += (others := brokers(cluster, seen, but=own))
     cures = step.service == "kafka" and step.host in mute.hosts(cluster, seen)
@@ -70,14 +72,14 @@ def asked(seen: Snapshot, host: str) -> list[Finding]:
     """Return a finding if the host did not answer over SSH."""
     if host in seen.machines:
         return []
-    where = f"is {host} switched on, and in reach?"
-    return [Finding(host, "an answer over SSH", seen.silence(host), where)]
+    where = f"is {host} switched on and reachable?"
+    return [Finding(host, "a response over SSH", seen.silence(host), where)]
 
 
 def told(machine: MachineSeen, step: Due) -> list[Finding]:
     """Return a finding if systemd did not report the state of the step's unit."""
     where = f"systemctl status {step.unit} on {step.host}"
-    silence = Finding(step.unit, "systemd's word on how it is", "none", where)
+    silence = Finding(step.unit, "its state from systemd", "none", where)
     return [] if machine.units.get(step.unit) else [silence]
 
 
@@ -90,7 +92,7 @@ def disks(cluster: Cluster, seen: Snapshot, hosts: Iterable[str]) -> list[Findin
             found += free(what, disk)
         else:
             why = seen.silence(name) or "no such directory"
-            found.append(Finding(what, "a disk with room", why, f"df {DATA}"))
+            found.append(Finding(what, "free disk space", why, f"df {DATA}"))
     return found
 
 
@@ -122,7 +124,7 @@ def replicas(cluster: Cluster, topics: TopicsSeen, but: Host | None = None) -> l
 
 def keeps_min_isr(topics: TopicsSeen, host: Host) -> list[Finding]:
     """Return a finding for each topic that would fall under its min ISR without the host."""
-    where = "nothing could be written there meanwhile: journalctl -u kafka.service"
+    where = "writes to them would fail during the restart: journalctl -u kafka.service"
     return [
         Finding(
             name,
@@ -153,9 +155,9 @@ def unfollowed(topics: TopicsSeen, host: Host) -> list[Finding]:
     alone = health.partitions(topics, lambda _, p: p.isr == (host.broker_id,) != p.replicas)
     if not alone:
         return []
-    shown = f"none on {places(alone)}, and it was never healthy with its settings"
+    shown = f"none on {places(alone)}, and it has never been healthy with these settings"
     where = (
-        "if those keep its followers away: deploy a corrected inventory, systemctl stop "
+        "if these settings block its followers: deploy a corrected inventory, systemctl stop "
         f"kafka.service on {host.name}, which takes these partitions offline, and roll"
     )
     return [Finding(f"broker {host.broker_id}", "followers in sync", shown, where)]
@@ -168,13 +170,13 @@ def others_run(cluster: Cluster, seen: Snapshot, consumer: str, host: str) -> li
     if any(machine.runs(unit) for machine in others):
         return []
     where = f"journalctl -u {unit} on the other hosts"
-    return [Finding(consumer, "the same consumer on another host", "none runs", where)]
+    return [Finding(consumer, "the same consumer on another host", "none running", where)]
 
 
 def _quorum(cluster: Cluster, seen: Snapshot) -> list[Finding]:
     if health.leading(seen.voters):
         return []
-    where = f"{health.every_voter(cluster)}: a majority must run"
+    where = f"{health.every_voter(cluster)}: a majority must be running"
     return [Finding("ensemble", "a quorum with a leader", "none", where)]
 
 
@@ -230,12 +232,12 @@ def runs(machine: MachineSeen, step: Due) -> list[Finding]:
     state = shown.get("ActiveState", "unknown")
     if state != "active":
         restarts = shown.get("NRestarts", "0")
-        often = f", started again {restarts} times" if restarts != "0" else ""
+        often = f", restarted {restarts} times" if restarts != "0" else ""
         return [
             Finding(step.unit, "active", f"{state} ({shown.get('SubState', '')}){often}", where)
         ]
     if here.running != step.fingerprint:
-        now = f"with {here.running or 'an unknown set'}"
+        now = f"with {here.running or 'an unknown configuration'}"
         return [Finding(step.unit, f"to run with {step.fingerprint}", now, where)]
     return []
 
@@ -246,8 +248,8 @@ def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
     found += health.answers(host.name, seen.broker(host.name))
     if late := health.behind(mute.excused(cluster, seen), host.broker_id):
         what, where = f"broker {host.broker_id}", f"journalctl -u kafka.service on {host.name}"
-        shown = f"not in sync with {places(late)}"
-        found.append(Finding(what, "in sync with every leader", shown, where))
+        shown = f"out of sync for {places(late)}"
+        found.append(Finding(what, "all replicas in sync", shown, where))
     return found + health.unread(seen.topics)
 
 
@@ -262,17 +264,17 @@ def progress(
         then, now = began.group(name), seen.group(name)
         where = f"journalctl -u consumer-{name}.service on every host"
         if now.complaint:
-            found.append(Finding(name, "its group's positions", now.complaint, where))
+            found.append(Finding(name, "its group's committed offsets", now.complaint, where))
             continue
         topics = cluster.consumers[name].topics
         if unknown := [t for t in topics if not (began.ends.get(t) and seen.ends.get(t))]:
-            why = f"nobody told of {listed(unknown)}"
-            found.append(Finding(name, "to know how long its topics are", why, where))
+            why = f"none for {listed(unknown)}"
+            found.append(Finding(name, "the end offsets of its topics", why, where))
             continue
         if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
             continue  # this script keeps its offsets outside Kafka
         stuck = [
-            f"{topic}/{partition}"
+            f"{topic}/{partition} offset {_at(now.committed, topic, partition)}"
             for topic in topics
             for partition, end in began.ends[topic].items()
             if partition not in now.held.get(topic, {})
@@ -280,8 +282,8 @@ def progress(
             and _at(now.committed, topic, partition) <= _at(then.committed, topic, partition)
         ]
         if stuck:
-            shown = f"stands still at {', '.join(stuck[:4])}{' …' if len(stuck) > 4 else ''}"
-            found.append(Finding(name, "a consumer that reads on", shown, where))
+            shown = f"stuck at {', '.join(stuck[:4])}{' …' if len(stuck) > 4 else ''}"
+            found.append(Finding(name, "a consumer that makes progress", shown, where))
     return found
 
 

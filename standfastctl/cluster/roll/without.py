@@ -10,8 +10,8 @@ from standfastctl.cluster.observed.seen import Registry, TopicsSeen
 from standfastctl.cluster.roll.due import MACHINE, PACKAGES, WHOLE
 from standfastctl.cluster.words import listed
 
-VOTES = "{} would have no quorum meanwhile"
-COPIES = "partitions would have fewer copies than a write needs meanwhile"
+VOTES = "{} would lose its quorum during the restart"
+COPIES = "partitions would fall below min ISR during the restart"
 
 
 def waits(cluster: Cluster, topics: TopicsSeen, name: str, service: str) -> str:
@@ -44,7 +44,7 @@ def held_back(cluster: Cluster, topics: TopicsSeen, steps: Iterable[tuple[str, s
     for host, service in steps:
         if why := waits(cluster, topics, host, service):
             same.setdefault((service, why), []).append(host)
-    names = {MACHINE: "a reboot", PACKAGES: "an upgrade of packages"}
+    names = {MACHINE: "a reboot", PACKAGES: "a package upgrade"}
     first = f"switch {listed(sorted(cluster.without - cluster.producers.keys()))} on first"
     return [
         f"{names.get(service, service)} on {listed(hosts)} has to wait: {why}; {first}"
@@ -54,9 +54,9 @@ def held_back(cluster: Cluster, topics: TopicsSeen, steps: Iterable[tuple[str, s
 
 def returned(cluster: Cluster, seen: Registry) -> list[Finding]:
     """Return a finding for each machine in --without whose broker is registered after all."""
-    where = "it is back: the same command without --without"
+    where = "it is back: run the same command without --without"
     return [
-        Finding(name, "to be down, as you say", "its broker is registered", where)
+        Finding(name, "to be down (--without)", "its broker is registered", where)
         for name, host in cluster.hosts.items()
         if name in cluster.without and host.broker_id in seen.brokers
     ]

@@ -57,7 +57,7 @@ def certificates(seen: Snapshot) -> list[Cause]:
     there |= {name for name, broker in seen.brokers.items() if EXPIRED in broker.complaint}
     if not there:
         return []
-    what = f"certificates have ended on {listed(sorted(there))}, and nobody can connect there"
+    what = f"certificates have expired on {listed(sorted(there))}: TLS connections there fail"
     return [Cause(what, "standfastctl renew")]
 
 
@@ -70,12 +70,14 @@ def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
             continue
         here = disk_view(cluster, machine)
         if here is None:
-            found.append(Cause(f"there is no {DATA} on {name}", f"on {name}: is its disk mounted?"))
+            found.append(
+                Cause(f"{DATA} does not exist on {name}", f"on {name}: is its disk mounted?")
+            )
             continue
         left = f"{show_size(here.free)} of {show_size(here.size)}"
         if here.soon:
-            what = f"{name}'s disk has {left} left, and its broker stops when it is full"
-            found.append(Cause(what, f"on {name}: du -xh --max-depth=2 /; free some"))
+            what = f"{name}'s disk has {left} left; its broker stops when the disk is full"
+            found.append(Cause(what, f"on {name}: du -xh --max-depth=2 /; free some space"))
     return found
 
 
@@ -87,15 +89,17 @@ def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     most = len(voters)
     answer = sum(not v.complaint for name, v in seen.voters.items() if name in voters)
     title, service = cluster.quorum.title, cluster.quorum.service
-    short = "and none of them leads" if answer > most // 2 else f"{most // 2 + 1} must"
-    what = f"{title} has no quorum: {answer} of {most} voters answer, {short}"
+    short = "but none is the leader" if answer > most // 2 else f"{most // 2 + 1} are needed"
+    what = f"{title} has no quorum: {answer} of {most} voters are reachable, {short}"
     here = [name for name in cluster.voters if name not in explain.away]
     mends = [cause.do for cause in explain.together(service, here, explain.voter)]
     first, _ = way_back(cluster, seen, explain)
     mends += [cause.do for cause in first]
-    do = next(iter(mends), f"standfastctl status --watch; or else {health.every_voter(cluster)}")
+    do = next(
+        iter(mends), f"standfastctl status --watch; if it persists: {health.every_voter(cluster)}"
+    )
     # A new producer gets its producer id from the quorum.
-    return [Cause(f"{what}; nothing that dies now is replaced, and no producer can begin", do)]
+    return [Cause(f"{what}; no leader can be elected, and no new producer can start", do)]
 
 
 def brokers(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -106,11 +110,11 @@ def brokers(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     if registry.complaint:
         return found
     for number, address in health.strangers(cluster, registry).items():
-        what = f"broker {number} at {address} is of no host of the inventory"
-        found.append(Cause(what, "stop it, or name its host in the inventory"))
+        what = f"broker {number} at {address} is not in the inventory"
+        found.append(Cause(what, "stop it, or add its host to the inventory"))
     alive = any(lives(cluster, seen, name) for name in cluster.hosts)
     if alive and not health.has_controller(cluster, registry):
-        what = "no broker is the controller: no dead leader is replaced"
+        what = "there is no active controller: failed leaders are not replaced"
         found.append(Cause(what, health.EVERY_BROKER))
     return found
 
@@ -126,7 +130,9 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
         what = f"no leader yet for {places(leaderless)}"
         found.append(
             Cause(
-                what, "standfastctl status again, in some seconds; if it stays: standfastctl rescue"
+                what,
+                "run standfastctl status again in a few seconds; if it persists: standfastctl "
+                "rescue",
             )
         )
     late: dict[str, list[str]] = {}
@@ -135,20 +141,24 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
         if not there or explain.broker(name) is not None:
             continue  # brokers() already reports an unhealthy broker
         count = sum(map(len, there.values()))
-        which = places(there) if count < writes.all else f"any of the {count} partitions"
+        which = places(there) if count < writes.all else f"all {count} partitions"
         late.setdefault(which, []).append(name)
     for which, hosts in late.items():
-        what = f"running, but not in sync with {which}: kafka on {listed(hosts)}"
+        what = f"kafka on {listed(hosts)} is running, but out of sync for {which}"
         where = f"journalctl -u kafka.service on {listed(hosts)}"
-        found.append(Cause(what, f"standfastctl status --watch: it catches up; or else {where}"))
+        found.append(
+            Cause(what, f"standfastctl status --watch: it is catching up; if it persists: {where}")
+        )
     if unsafe := weak(cluster, seen.topics, writes.lowered):
         which = few((f"{name} ({', '.join(faults)})" for name, faults in unsafe.items()), 3)
         found.append(Cause(f"an application created an unsafe topic: {which}", REPAIR))
     if never := {name: there for name, there in writes.never.items() if name not in unsafe}:
-        found.append(Cause(f"fewer replicas than a write needs: {places(never)}", _copies(never)))
+        found.append(
+            Cause(f"fewer replicas than min ISR, so writes fail: {places(never)}", _copies(never))
+        )
     single, told = health.single(seen.topics), {*never, *unsafe}
     if alone := {name: there for name, there in single.items() if name not in told}:
-        what = f"a single copy, which dies with its machine: {places(alone)}"
+        what = f"only one replica, which is lost if its machine fails: {places(alone)}"
         found.append(Cause(what, _copies(alone)))
     return found
 
@@ -168,7 +178,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     found = explain.together(service, here, explain.voter)
     marked = [name for name in here if name in seen.machines and seen.machines[name].left_out]
     if marked and not of:
-        what = f"{title} on {listed(marked)} is still held back by a last stand that is over"
+        what = f"{title} on {listed(marked)} is still blocked by a last stand that has ended"
         found.insert(0, Cause(what, f"standfast ensemble whole on {listed(marked)}, as root"))
     others = len(voters) - 1
     silent = sum(explain.voter(name) is not None for name in voters)
@@ -180,7 +190,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
             what = f"{title}'s leader {name} has {count} of {others} followers in sync"
             found.append(Cause(what, f"journalctl -u {unit} on the followers"))
     if len(leaders) > 1:
-        what = f"{listed(leaders)} both say that they lead {title}"
+        what = f"{listed(leaders)} both claim to be {title}'s leader"
         found.append(Cause(what, f"journalctl -u {unit} on {listed(leaders)}"))
     apart = [
         name
@@ -189,7 +199,7 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         if (name, service) not in explain.steps  # otherwise the roll mends it
     ]
     if apart:
-        what = f"{title} on {listed(apart)} counts other voters than the inventory's"
+        what = f"{title} on {listed(apart)} has a voter list that differs from the inventory"
         found.append(Cause(what, modes.advice(cluster, "move-voter")))
     return found
 
@@ -201,7 +211,7 @@ def beside(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     here = [name for name in cluster.there(cluster.voters) if name not in explain.away]
     if not (ill := [name for name in here if health.serves(other, name, seen.beside.get(name))]):
         return []
-    what = f"{other.quorum.title} does not serve on {listed(ill)}, and the migration needs it"
+    what = f"{other.quorum.title} is not serving on {listed(ill)}, and the migration needs it"
     return [Cause(what, f"journalctl -u {other.quorum.unit} there; standfastctl deploy starts it")]
 
 
@@ -212,13 +222,13 @@ def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
         return found
     lost = [n for n in cluster.all_topics if n not in seen.topics.topics]
     if lost:
-        found.append(Cause(f"there is no topic {listed(lost)}", "standfastctl deploy", "down"))
+        found.append(Cause(f"missing topic: {listed(lost)}", "standfastctl deploy", "down"))
     stand = last_stand(seen)
     if writes.lowered and stand:
         names = listed(writes.lowered)
         what = f"{survivor(cluster, stand)}'s guardian lowered min ISR to 1 on {names}"
-        back = "by itself when every partition has its copies in sync"
-        found.append(Cause(what, f"standfastctl status --watch: the guardian puts it back, {back}"))
+        back = "once every partition has its replicas in sync"
+        found.append(Cause(what, f"standfastctl status --watch: the guardian restores it {back}"))
     elif writes.lowered:
         what = f"min ISR is lowered on {listed(writes.lowered)}"
         inner = [name for name in writes.lowered if name.startswith("__")]
@@ -237,18 +247,20 @@ def topics(cluster: Cluster, seen: Snapshot, writes: Writes) -> list[Cause]:
 def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -> list[Cause]:
     """Find the failed queries that no dead machine explains."""
     found = [
-        Cause(f"{name} could not be looked at: {why}", f"ssh {name}")
+        Cause(f"{name} could not be checked: {why}", f"ssh {name}")
         for name in cluster.nodes
         if (why := seen.silence(name)) and name not in explain.away
     ]
-    again = f"standfastctl status again; {health.EVERY_BROKER}"
+    again = f"run standfastctl status again; {health.EVERY_BROKER}"
     if explain.led and seen.registry.complaint:
-        what = f"what {cluster.quorum.title} holds could not be read: {seen.registry.complaint}"
-        found.append(Cause(what, f"standfastctl status again; journalctl -u {cluster.quorum.unit}"))
+        what = f"{cluster.quorum.title}'s metadata could not be read: {seen.registry.complaint}"
+        found.append(
+            Cause(what, f"run standfastctl status again; journalctl -u {cluster.quorum.unit}")
+        )
     if not any(not broker.complaint for broker in seen.brokers.values()):
         return found  # nobody to ask: the brokers' own causes say so
     if not writes.known:
-        there = seen.topics.complaint or "there is none at all"
+        there = seen.topics.complaint or "there are no topics"
         return [*found, Cause(f"the topics could not be read: {there}", again)]
     if explain.led and seen.topics.unset:
         found.append(Cause(f"the topics' settings could not be read: {seen.topics.unset}", again))
@@ -262,12 +274,12 @@ def unasked(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) 
         behind = lag(cluster, name, seen)
         reason = behind.complaint
         if behind.partitions and not writes.stopped:
-            reason = f"nobody told how long {behind.partitions} of its partitions are"
+            reason = f"no end offset for {behind.partitions} of its partitions"
         elif behind.records and behind.seconds is None and not writes.stopped:
-            reason = "nothing of what waits for it could be fetched"
+            reason = "its unread records could not be fetched"
         if reason:
             silent.setdefault(reason, []).append(name)
     for reason, names in silent.items():
-        what = f"how far {listed(names)} {'is' if len(names) == 1 else 'are'} could not be read"
+        what = f"lag unknown for {listed(names)}"
         found.append(Cause(f"{what}: {reason}", again))
     return found

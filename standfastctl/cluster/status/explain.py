@@ -31,7 +31,7 @@ NEW = 300.0  # seconds of uptime after which a process's restarts no longer coun
 @dataclass(frozen=True)
 class Cause:
     """One fault: `what` was seen, and what to `do` about it. `state` is the cluster's state if this
-    were the only fault.
+    were the only fault. `do` is "" if nothing is left to do.
     """
 
     what: str
@@ -89,7 +89,7 @@ class Explain:
         known = {hosts[n].broker_id for n in hosts if lives(self.cluster, self.seen, n)}
         if known - broker.brokers.keys():
             where = "journalctl -u kafka.service on {hosts}"
-            return Down("does not know all the others", where)
+            return Down("does not see all the other brokers", where)
         return None
 
     def voter(self, name: str) -> Down | None:
@@ -97,7 +97,7 @@ class Explain:
         voter = self.seen.voter(name)
         if voter.state or (not voter.complaint and not self.led):
             return None  # it is looking for a leader: the fault is with the missing voters
-        why = _silence(voter.complaint) if voter.complaint else voter.trouble or "serves nobody"
+        why = _silence(voter.complaint) if voter.complaint else voter.trouble or "is not serving"
         return self._service(name, self.cluster.quorum.service, self.cluster.quorum.unit, why)
 
     def unit(self, name: str, service: str, unit: str) -> Down | None:
@@ -105,7 +105,7 @@ class Explain:
         machine = self.seen.machines.get(name)
         if machine is None or machine.runs(unit):
             return None
-        return self._service(name, service, unit, "does not run")
+        return self._service(name, service, unit, "is not running")
 
     def restarted(self, names: Iterable[str], service: str, unit: str) -> Restarted | None:
         """Report processes that were restarted more than once, last within NEW seconds."""
@@ -138,12 +138,12 @@ class Explain:
         """Explain a broker that answers, and that the voters do not count as alive."""
         why = f"is not registered in {self.cluster.quorum.title}"
         if self.cluster.hosts[name].broker_id in self.seen.registry.fenced:
-            why = "is fenced, and gets no partitions"
+            why = "is fenced, and leads no partitions"
         elif modes.of(self.cluster).registrations and not self.unit(name, *KAFKA):
             # It answers, so it was registered. A stop would wait for a controlled shutdown.
             kill = "systemctl kill --signal=KILL kafka.service on {hosts}"
-            do = f"standfastctl status --watch: its probe restarts it; or else {kill}"
-            return Down("has lost its registration, and gets a new one only at a start", do)
+            do = f"standfastctl status --watch: its probe restarts it; if it persists: {kill}"
+            return Down("has lost its registration, and needs a restart to register again", do)
         return self._service(name, *KAFKA, why)
 
     def _is_gone(self, name: str) -> bool:
@@ -153,36 +153,38 @@ class Explain:
     def _service(self, name: str, service: str, unit: str, why: str) -> Down:
         machine = self.seen.machines.get(name)
         if machine is None:
-            return Down(f"{why}, and the host cannot be asked why", "ssh {hosts}")
+            return Down(f"{why}, and its host is unreachable over SSH", "ssh {hosts}")
         shown = machine.units.get(unit, {})
         state, step = shown.get("ActiveState", "unknown"), self.steps.get((name, service))
         journal = f"journalctl -u {unit} on {{hosts}}"
         if not shown:
-            return Down("is in a state that systemd did not tell", "ssh {hosts}")
+            return Down("is in an unknown state: systemd did not report it", "ssh {hosts}")
         if shown.get("LoadState") != "loaded":
             return Down("is not installed", "standfastctl deploy")
         if state == "deactivating":
-            return Down("is being stopped", f"standfastctl status --watch; or else {journal}")
+            return Down("is stopping", f"standfastctl status --watch; if it persists: {journal}")
         if step is not None and step.down and step.kind == "restart":
             return Down(
-                f"does not run ({state}), and what is staged may cure it", "standfastctl roll"
+                f"is not running ({state}); the staged configuration may fix it",
+                "standfastctl roll",
             )
         uptime = process(machine, unit).uptime
         if uptime is not None and uptime < STARTING:
             return Down(
-                f"{why} yet, its process is new", f"standfastctl status --watch; or else {journal}"
+                f"{why} yet: it has just started",
+                f"standfastctl status --watch; if it persists: {journal}",
             )
         if state == "active":
-            return Down(f"{why}, though its process runs", journal)
+            return Down(f"{why}, although its process is running", journal)
         if state == "inactive":
             return Down("is stopped", f"systemctl start {unit} on {{hosts}}")
         restarts = shown.get("NRestarts", "0")
         often = f", restarted {restarts} times" if restarts not in ("", "0") else ""
-        return Down(f"does not stay up ({state}{often})", journal)
+        return Down(f"keeps crashing ({state}{often})", journal)
 
 
 def _silence(complaint: str) -> str:
-    return "answers nonsense" if complaint.startswith(NONSENSE) else "does not answer"
+    return "sends invalid responses" if complaint.startswith(NONSENSE) else "is not responding"
 
 
 def serves(seen: Snapshot) -> bool:
@@ -194,7 +196,7 @@ def serves(seen: Snapshot) -> bool:
 def unreached(cluster: Cluster) -> str:
     """Return the complaint about a controller that reaches the machines by SSH only."""
     port, quorum = cluster.ports.kafka, cluster.quorum
-    return f"the control node reaches neither Kafka ({port}) nor {quorum.title} ({quorum.port})"
+    return f"the control node cannot reach Kafka ({port}) or {quorum.title} ({quorum.port})"
 
 
 def open_ports(cluster: Cluster) -> str:

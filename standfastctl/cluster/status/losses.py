@@ -16,7 +16,10 @@ def causes(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """A cluster is not "full" until each finding is settled or dismissed."""
     machines = {name: seen.machines[name] for name in cluster.nodes if name in seen.machines}
     older = [
-        Cause(f"{name} lacks what was acknowledged since its disk's time: {machine.older}", OLDER)
+        Cause(
+            f"{name} has an outdated disk, and lacks records acknowledged since: {machine.older}",
+            OLDER,
+        )
         for name, machine in machines.items()
         if machine.older
     ]

@@ -28,13 +28,14 @@ from standfastctl.cluster.status.overview import disk_view, last_roll
 from standfastctl.cluster.words import listed
 
 TOLD = 3600.0  # seconds for which an alarm is mentioned, even if it is over
+PRUNE = "standfastctl prune"
 SHOWN = 160  # characters shown of an alarm's sentence
 # What a host loses while each aide does not run there.
 MISSED = {
-    "probe": "what hangs there is not restarted",
-    "alert": "its alarms reach nobody",
-    "guardian": "alone, its broker would take no writes",
-    "metrics": "Prometheus sees nothing of it",
+    "probe": "hung servers there are not restarted",
+    "alert": "its alarms are not delivered",
+    "guardian": "its broker would reject writes if it were the last one",
+    "metrics": "Prometheus gets no metrics from it",
 }
 
 
@@ -60,11 +61,19 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
     ]
 
 
+def ranked(causes: Iterable[Cause], healthy: bool) -> tuple[Cause, ...]:
+    """Order causes for display: faults, then notes, then what needs no action. Data that was put
+    aside is mentioned only on a `healthy` cluster: `prune` does not delete it from any other.
+    """
+    shown = (cause for cause in causes if healthy or cause.do != PRUNE)
+    return tuple(sorted(shown, key=lambda cause: (cause.state == "full", not cause.do)))
+
+
 def reach(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """Note that the controller has SSH only, so that a host asked the servers in its place."""
     if not seen.by or not serves(seen):
         return []
-    what = f"{unreached(cluster)}: {seen.by} was asked over SSH in its place"
+    what = f"{unreached(cluster)}: they were queried from {seen.by} over SSH instead"
     remedy = f"for standfastctl roll, verify, backup and audit {open_ports(cluster)}"
     return [Cause(what, remedy, "full")]
 
@@ -75,7 +84,7 @@ def securing(seen: Snapshot) -> list[Cause]:
     if not moves:
         return []
     stage = moves[0].stage
-    what = f"the cluster is at {stages.named(stage)}: strangers may still be let in"
+    what = f"the cluster is at {stages.named(stage)}: unauthenticated clients may still connect"
     option = " --back" if moves[0].back else " --close" if stage >= Stage.APPLICATIONS else ""
     return [Cause(what, f"standfastctl secure{option}", "full")]
 
@@ -88,7 +97,9 @@ def migrating(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     now = phases.latest(there)
     what = "; ".join([f"the cluster is at {phases.named(now)}", *phases.limits(cluster, now)])
     if now != cluster.migrating:
-        what = f"{what}; this control node has noted another stage, and may ask the wrong quorum"
+        what = (
+            f"{what}; this control node has recorded another stage, and may query the wrong quorum"
+        )
         return [Cause(what, "standfastctl migrate --dry", "full")]
     return [Cause(what, phases.following(now), "full")]
 
@@ -96,10 +107,10 @@ def migrating(cluster: Cluster, seen: Snapshot) -> list[Cause]:
 def removed(explain: Explain) -> list[Cause]:
     """Note the hosts that the inventory names, though they were removed or not yet added."""
     do = (
-        "take it out of the inventory, then standfastctl deploy and standfastctl roll; "
-        "or standfastctl add {}"
+        "remove it from the inventory, then standfastctl deploy and standfastctl roll; or "
+        "standfastctl add {}"
     )
-    what = "{} is no part of the cluster: it was removed, or not added yet"
+    what = "{} is not part of the cluster: it was removed, or has not been added yet"
     return [Cause(what.format(name), do.format(name), "full") for name in explain.removed]
 
 
@@ -107,7 +118,7 @@ def left_behind(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """Note KRaft's registrations of stopped brokers that the inventory does not name."""
     known = {host.broker_id for host in cluster.hosts.values()}
     tool = 'kafka-cluster.sh unregister --bootstrap-server "$KAFKA" -c "$KAFKA_CLIENT"'
-    what = "broker {} is gone but still registered: Kafka may give it replicas of new topics"
+    what = "broker {} is gone but still registered: Kafka may assign it replicas of new topics"
     return [
         Cause(what.format(number), f"on a host, as root: {tool} --id {number}", "full")
         for number in sorted(seen.registry.fenced - known)
@@ -147,8 +158,11 @@ def disks(cluster: Cluster, seen: Snapshot) -> list[Cause]:
         return []
     when = listed(f"{left:.1f} days on {name}" for name, (left, _) in full.items())
     most = max((here for _, here in full.values()), key=lambda here: here.bytes_per_day)
-    what = f"full in {when}: the disk, at {show_size(most.bytes_per_day)} a day ({most.rate})"
-    do = f"less data or days (topics' retention.ms, promise), or larger disks: df {DATA}"
+    what = f"disk full in {when}, at {show_size(most.bytes_per_day)} a day ({most.rate})"
+    do = (
+        "lower the volume or the retention (topics' retention.ms, promise), or use larger disks: "
+        f"df {DATA}"
+    )
     return [Cause(what, do, "full")]
 
 
@@ -156,10 +170,10 @@ def limits(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """Note replication throttles that no running reassignment needs any more."""
     if not (topics := forgotten(seen.topics)):
         return []
-    what = f"how fast copies are filled is still limited: {listed(topics)}"
+    what = f"a replication throttle is still set on {listed(topics)}"
     return [
         Cause(
-            what, f"standfastctl add {next(iter(cluster.hosts))}: it takes the limits away", "full"
+            what, f"standfastctl add {next(iter(cluster.hosts))}: it removes the throttle", "full"
         )
     ]
 
@@ -174,9 +188,7 @@ def put_aside(seen: Snapshot) -> list[Cause]:
         for name, paths in there.items()
         for path, size in paths.items()
     )
-    return [
-        Cause(f"put aside: {of}", "look at it where you want to; then standfastctl prune", "full")
-    ]
+    return [Cause(f"data put aside: {of}", PRUNE, "full")]
 
 
 def upgraded(seen: Snapshot) -> list[Cause]:
@@ -184,8 +196,8 @@ def upgraded(seen: Snapshot) -> list[Cause]:
     if not (what := upgrade.stands(seen.machines.values())):
         return []
     do = (
-        f"when all is well, leave {PROTOCOL} out of the inventory; standfastctl deploy, "
-        "standfastctl roll"
+        f"once the upgrade has proved healthy, remove {PROTOCOL} from the inventory; standfastctl "
+        "deploy, standfastctl roll"
     )
     return [Cause(what, do, "full")]
 
@@ -193,7 +205,10 @@ def upgraded(seen: Snapshot) -> list[Cause]:
 def metadata_pinned(cluster: Cluster, seen: Snapshot) -> list[Cause]:
     """Likewise with KRaft, if the inventory names a metadata version."""
     found = metadata_version.stands(cluster, seen) if cluster.controller.metadata_version else []
-    do = f"when all is well, with the new {metadata_version.KEY}: standfastctl deploy, then roll"
+    do = (
+        f"once the upgrade has proved healthy, set the new {metadata_version.KEY}: standfastctl "
+        "deploy, then roll"
+    )
     return [Cause(what, do, "full") for what in found]
 
 
@@ -205,7 +220,7 @@ def half_deployed(seen: Snapshot) -> list[Cause]:
     names = [name for name, here in lists.items() if here.staged and here.staged != here.current]
     if not names or narrowed(seen.machines.values()):
         return []
-    what = f"the deploy on {listed(names)} has not finished: the topics' list is not in place"
+    what = f"the deploy on {listed(names)} did not finish: the topic list is not installed"
     return [Cause(what, "standfastctl deploy", "full")]
 
 
@@ -213,25 +228,26 @@ def changes(seen: Snapshot, steps: Steps, missing: Missing) -> list[Cause]:
     """Note sets that are not staged, staged but not live, or live but not yet seen healthy."""
     found = []
     if missing:  # first: a roll would refuse
-        what = f"the inventory asks for other files than are staged: {by_service(missing)}"
+        what = f"inventory changes are not deployed yet: {by_service(missing)}"
         found.append(Cause(what, "standfastctl plan; then standfastctl deploy", "full"))
     stale = {key: step for key, step in steps.items() if step.kind != "confirm"}
     if stale:
         why = next((step.why[0] for step in stale.values() if step.why), "")
-        what = f"staged and not live: {by_service(stale)}{f' ({why})' if why else ''}"
+        what = f"staged but not live: {by_service(stale)}{f' ({why})' if why else ''}"
         roll = last_roll(seen.machines.values())
         if roll and not roll.over:
-            what += f"; a roll is under way, or was interrupted ({roll.by})"
+            what += f"; a roll is in progress, or was interrupted ({roll.by})"
         found.append(Cause(what, "standfastctl roll", "full"))
     elif steps:
-        what = f"live, and not yet seen healthy by a roll: {by_service(steps)}"
+        what = f"live, but not yet health-checked by a roll: {by_service(steps)}"
         found.append(Cause(what, "standfastctl roll", "full"))
     return found
 
 
 def alarms(names: Iterable[str], seen: Snapshot) -> list[Cause]:
     """Note the alarms of the last hour, one per cause, the newest first. If an alarm is over on
-    some machines only, the note names the machines on which it still holds.
+    some machines only, the note names the machines on which it still holds. If it is over on
+    all, the note says only that, and has no advice.
     """
     causes: dict[str, list[tuple[AlarmSeen, str]]] = {}
     for name in names:
@@ -244,12 +260,14 @@ def alarms(names: Iterable[str], seen: Snapshot) -> list[Cause]:
         there = [of for of in there if not of[0].over] or there
         last, host = max(there, key=lambda of: of[0].at)
         ago = _ago(max(0.0, seen.at - last.at))
-        over = " is over" if last.over else ""
-        what = f"alarm {cause} on {listed(name for _, name in there)}{over}, {ago}: "
+        what = f"alarm {cause} on {listed(name for _, name in there)}"
+        if last.over:
+            found.append((last.at, Cause(f"{what} was resolved {ago}", "", "full")))
+            continue
         text = last.sentence if len(last.sentence) <= SHOWN else f"{last.sentence[: SHOWN - 1]}…"
         of = f"-u {last.unit}" if last.unit else "-t standfast"
         where = f"journalctl -p crit {of} on {host}"
-        found.append((last.at, Cause(what + text, where, "full")))
+        found.append((last.at, Cause(f"{what}, {ago}: {text}", where, "full")))
     return [cause for _, cause in sorted(found, key=lambda of: -of[0])]
 
 

@@ -201,7 +201,7 @@ def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
         return Lag(None, None, complaint=group.complaint)
     consumer, topics = cluster.consumers[name], cluster.consumers[name].topics
     if not any(seen.ends.get(topic) for topic in topics):
-        return Lag(None, None, complaint="how long its topics are is unknown")
+        return Lag(None, None, complaint="no partition leader reported an end offset")
     records = unknown = 0
     for topic in topics:
         ends, there = seen.ends.get(topic, {}), seen.topics.topics.get(topic)

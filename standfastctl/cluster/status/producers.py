@@ -78,14 +78,17 @@ def with_producers(
         return replace(found, causes=(*found.causes, *faults, *notes))
     unread = sum(bool(of.unasked) and of.unasked != BARE for of in producers.values())
     unknown = unread == len(faults)
-    sentence = f"the cluster is healthy, but a producer {'cannot be read' if unknown else 'is not'}"
+    sentence = f"the cluster is healthy, but a producer {'is unreachable' if unknown else 'is not'}"
     return Verdict("degraded", sentence, (*faults, *found.causes, *notes), unknown)
 
 
 def _causes(name: str, seen: ProducerSeen, explain: Explain) -> Iterator[Cause]:
     if seen.unasked and seen.unasked != BARE:
-        do = f"switch {name} on, or fix SSH to it; if it is gone, take it out of the inventory"
-        yield Cause(f"{name} cannot be read, and may hold unsent records: {seen.unasked}", do)
+        do = (
+            f"switch {name} on, or fix SSH to it; if it is gone for good, remove it from the "
+            "inventory"
+        )
+        yield Cause(f"{name} is unreachable, and may hold unsent records: {seen.unasked}", do)
         return
     if seen.machine is None or not process(seen.machine, RELAY_UNIT).state:
         yield Cause(f"the relay is not installed on {name}", DEPLOY)
@@ -111,11 +114,13 @@ def _causes(name: str, seen: ProducerSeen, explain: Explain) -> Iterator[Cause]:
 def _spool(name: str, topic: str, spool: SpoolSeen, journal: str) -> Iterator[Cause]:
     what = f"{name}'s spool for {topic}"
     if spool.seconds > relay.OLD or spool.fill >= relay.FULL:
-        records = f"{spool.waiting:,} {'record waits' if spool.waiting == 1 else 'records wait'}"
+        records = (
+            f"{spool.waiting:,} {'record is' if spool.waiting == 1 else 'records are'} waiting"
+        )
         figures = f"the oldest for {spool.seconds:.0f} s; it is {spool.fill:.0%} full"
         yield Cause(
             f"{records} in {what}, {figures}",
-            f"they are sent once the cluster takes writes; if their number then stays, {journal}",
+            f"they are sent once the cluster accepts writes; if the backlog persists: {journal}",
         )
     if spool.set_aside or spool.damaged:
         counts = f"{spool.set_aside:,} set aside, {spool.damaged:,} damaged"

@@ -19,6 +19,7 @@ LATE = 60.0  # seconds that a record may wait before a consumer is called late
 FULL: State = "full"
 DEGRADED: State = "degraded"
 OFTEN, STEADY = 3, 30.0  # a crash loop: this many restarts, the last within these seconds
+STUCK = ("are stuck", "stand still")  # in a collector's status line; the second is older
 
 
 def consumers(cluster: Cluster, seen: Snapshot, explain: Explain) -> dict[str, list[Cause]]:
@@ -32,7 +33,9 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
     down = [n for n in asked if explain.unit(n, name, unit)]
     causes = explain.together(name, down, lambda host: explain.unit(host, name, unit))
     if down and down == asked:
-        return [Cause(f"the consumer {name} runs on no host{_waits(behind)}", causes[0].do)]
+        return [
+            Cause(f"the consumer {name} is not running on any host{_waits(behind)}", causes[0].do)
+        ]
     late = behind.seconds is not None and behind.seconds > LATE
     others, state = ("", DEGRADED) if late else ("; the others take over", FULL)
     found = [Cause(f"{c.what}{others}{_waits(behind)}", c.do, state) for c in causes]
@@ -50,24 +53,27 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
 def _kept(name: str, unit: str, said: Mapping[str, str], behind: Lag) -> list[Cause]:
     """Find records that a collector says it cannot store. `said` has its status line by host."""
     found = []
-    if still := [host for host, line in said.items() if "stand still" in line]:
-        what = f"{name} on {listed(still)} has records that nobody takes: their partitions wait"
-        found.append(Cause(what, f"journalctl -p crit -u {unit} on {still[0]}: it says which"))
+    if still := [host for host, line in said.items() if any(word in line for word in STUCK)]:
+        what = (
+            f"{name} on {listed(still)} is stuck on records that it can neither store nor "
+            "dead-letter"
+        )
+        found.append(Cause(what, f"journalctl -p crit -u {unit} on {still[0]} lists them"))
     if away := [host for host, line in said.items() if line.startswith("waiting")]:
-        what = f"the consumer {name} waits for its sink on {listed(away)}{_waits(behind)}"
-        found.append(Cause(what, f"journalctl -u {unit} on {away[0]}: it says why"))
+        what = f"the consumer {name} is waiting for its sink on {listed(away)}{_waits(behind)}"
+        found.append(Cause(what, f"journalctl -u {unit} on {away[0]} shows why"))
     return found
 
 
 def _late(name: str, unit: str, group: GroupSeen, behind: Lag) -> Cause:
     if group.held:
-        what = f"an open transaction keeps {places(group.held)} from {name}{_waits(behind)}"
+        what = f"an open transaction on {places(group.held)} blocks {name}{_waits(behind)}"
         do = (
-            f"standfastctl audit --collector {name} says since which offset; "
-            "end its producer, or abort it"
+            f"standfastctl audit --collector {name} shows its first offset; stop its producer, or "
+            "abort it"
         )
         return Cause(what, do)
-    what = f"the consumer {name} is late{_waits(behind)}"
+    what = f"the consumer {name} is lagging{_waits(behind)}"
     return Cause(what, f"journalctl -u {unit} on every host")
 
 
@@ -75,7 +81,7 @@ def _dead_letters(name: str, behind: Lag) -> list[Cause]:
     if not behind.dead_letters:
         return []
     records = f"{behind.dead_letters:,} record{'s' if behind.dead_letters > 1 else ''}"
-    what = f"{name} put {records} aside as dead letters since it was started"
+    what = f"{name} has dead-lettered {records} since it started"
     return [
         Cause(
             what,
@@ -89,4 +95,4 @@ def _waits(behind: Lag) -> str:
     if not behind.records:
         return ""
     since = "" if behind.seconds is None else f", the oldest for {behind.seconds:.0f} s"
-    return f": {behind.records:,} {'records wait' if behind.records > 1 else 'record waits'}{since}"
+    return f": {behind.records:,} unread {'records' if behind.records > 1 else 'record'}{since}"

@@ -9,8 +9,8 @@ from standfastctl.cluster.words import listed
 
 UNSEEN = "not seen within"  # how standfast.common.servers.ask begins such a complaint
 LONGER = (
-    "standfastctl status --wait 300; if that changes nothing, "
-    "check this control node's link and load"
+    "standfastctl status --wait 300; if that does not help, check this control node's network and "
+    "load"
 )
 
 

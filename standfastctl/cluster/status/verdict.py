@@ -30,7 +30,7 @@ from standfastctl.cluster.status.explain import (
     serves,
     unreached,
 )
-from standfastctl.cluster.status.notes import notes
+from standfastctl.cluster.status.notes import notes, ranked
 from standfastctl.cluster.status.stored import consumers
 from standfastctl.cluster.status.unseen import undecided, unseen
 from standfastctl.cluster.status.writes import Writes
@@ -46,6 +46,9 @@ class Verdict:
     causes: tuple[Cause, ...] = ()
     unknown: bool = False
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "causes", ranked(self.causes, healthy=self.state == "full"))
+
     @property
     def headline(self) -> str:
         """The state and its sentence."""
@@ -59,7 +62,7 @@ class Verdict:
     @property
     def line(self) -> str:
         """All in one line: the verdict, the first cause and what to do about it."""
-        if not self.causes:
+        if not self.next:
             return self.headline
         first = self.causes[0]
         but = ", but " if self.state == "full" else "; "
@@ -73,49 +76,54 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     explain, writes = Explain(cluster, seen, steps), Writes(cluster, seen)
     deployed = seen.machines.keys() - set(explain.bare)
     if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):
-        what = f"nothing of Standfast is on {listed(explain.bare)}"
+        what = f"Standfast is not installed on {listed(explain.bare)}"
         return Verdict(
-            "down", "nothing was deployed here", (Cause(what, "standfastctl deploy", "down"),)
+            "down", "the cluster is not deployed", (Cause(what, "standfastctl deploy", "down"),)
         )
     if undecided(seen, explain.gone):
-        return Verdict(
-            "degraded", "not everything answered in time", (*unseen(cluster, seen),), True
-        )
+        return Verdict("degraded", "some health checks timed out", (*unseen(cluster, seen),), True)
     running = [n for n in cluster.hosts if n in seen.machines and not explain.unit(n, *KAFKA)]
     locked_out = certificates(seen) or authority.causes(cluster, seen)
     if running and not serves(seen) and not seen.by and not locked_out:
-        what = f"{unreached(cluster)}, though Kafka runs on {listed(running)}"
-        do = f"{open_ports(cluster)}, or standfastctl deploy: then a machine is asked over SSH"
-        word = "whether anything can be written, nobody could say"
+        what = f"{unreached(cluster)}, although Kafka is running on {listed(running)}"
+        do = (
+            f"{open_ports(cluster)}, or run standfastctl deploy, after which status can query "
+            "them over SSH"
+        )
+        word = "write availability is unknown"
         return Verdict("degraded", word, (Cause(what, do),), True)
     lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)
-    stored = sorted((c for of in read.values() for c in of), key=lambda c: c.state == "full")
+    stored = (cause for of in read.values() for cause in of)
     found = (*lost, *stored, *notes(cluster, seen, explain, missing), *authority.notes(cluster))
     if all(b.complaint for b in seen.brokers.values()):
-        return Verdict("down", "nothing can be written: no broker answers", found)
+        return Verdict("down", "all writes fail: no broker is reachable", found)
     if writes.stopped:
-        rest = f"; {writes.alone} takes the rest alone" if writes.alone and writes.lowered else ""
+        rest = (
+            f"; {writes.alone} accepts the other writes alone"
+            if writes.alone and writes.lowered
+            else ""
+        )
         return Verdict("down", f"{writes.stopped}{rest}", found)
     if ends := [cause.what for cause in lost if cause.state == "down"]:
         return Verdict("down", ends[0], found)
     # The first line must not suggest that records are stored while a consumer lags.
     late = [name for name, of in read.items() if any(cause.state != "full" for cause in of)]
-    behind = f"{listed(late)} {'do' if len(late) > 1 else 'does'} not keep up" if late else ""
+    behind = f"{listed(late)} {'are' if len(late) > 1 else 'is'} falling behind" if late else ""
     if writes.stand:
         word = f"{writes.stand}; {behind}" if late else writes.stand
         return Verdict("last stand", word, found)
-    word = "everything can be written"
+    word = "all partitions accept writes"
     if not writes.known:
-        word = "whether everything can be written, nobody could say"
+        word = "write availability is unknown"
     elif not explain.led:
-        word = f"{word} by who writes already"
+        word = f"{word} from existing producers"
     word = f"{word}, but {behind}" if late else word
     if lost and not late and lost == unasked(cluster, seen, writes, explain):
-        word = f"no fault was seen, but not everything could be asked; {word}"
+        word = f"no fault found, but some checks could not run; {word}"
         return Verdict("degraded", word, (*unseen(cluster, seen), *found), True)
     if lost or not writes.known:
-        return Verdict("degraded", f"one more machine may not die; {word}", found)
+        return Verdict("degraded", f"another failure may stop writes; {word}", found)
     if late:
         return Verdict("degraded", word, found)
-    good = f"all replicas are in sync, all of {cluster.quorum.title}'s voters follow its leader"
+    good = f"all replicas are in sync, and all {cluster.quorum.title} voters follow the leader"
     return Verdict("full", good, found)

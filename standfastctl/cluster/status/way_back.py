@@ -18,7 +18,7 @@ from standfastctl.cluster.replace.route import Loss, Route, Wait, command, route
 from standfastctl.cluster.status.explain import Cause, Explain
 from standfastctl.cluster.words import listed
 
-DESTROYED = "if destroyed, boot a bare machine in its place"
+DESTROYED = "if destroyed, boot a fresh machine in its place"
 
 
 def way_back(cluster: Cluster, seen: Snapshot, explain: Explain) -> tuple[list[Cause], list[Cause]]:
@@ -42,19 +42,19 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     if len(gone) == len(cluster.nodes):
         do = "check the control node's own network; if that is up, switch them on"
         do += " (during a last stand only its survivors: the others would form a second cluster)"
-        return [Cause("no machine answers to anything", do)]
+        return [Cause("all machines are unreachable", do)]
     if not gone:
         return []
-    what = f"{listed(gone)} {'answers' if len(gone) == 1 else 'answer'} to nothing"
-    do = f"switch {listed(gone)} on, or mend the network; {DESTROYED}"
+    what = f"{listed(gone)} {'is' if len(gone) == 1 else 'are'} unreachable"
+    do = f"switch {listed(gone)} on, or fix the network; {DESTROYED}"
     holders = losses.holders(cluster, seen)
     minority = holders and 2 * len(holders) <= len(cluster.voters)
     writes = any(losses.has_log(seen, name) for name in cluster.hosts)
     offered = "last-stand" not in modes.of(cluster).refused
     if offered and minority and writes and not (explain.led or narrowed(seen.machines.values())):
         off = f"switch {listed(explain.new)} off, and " if explain.new else ""
-        do += f"; where that cannot be done soon: {off}standfastctl last-stand {holders[0]}"
-    return [Cause(f"{what}: off, cut off or hung", do)]
+        do += f"; if that cannot be done soon: {off}standfastctl last-stand {holders[0]}"
+    return [Cause(f"{what}: powered off, disconnected or hung", do)]
 
 
 def _bare(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -62,7 +62,7 @@ def _bare(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     if not explain.bare:
         return []
     votes = any(losses.is_new_voter(cluster, seen, name) for name in explain.bare)
-    what = f"nothing of Standfast is on {listed(explain.bare)}"
+    what = f"Standfast is not installed on {listed(explain.bare)}"
     return [Cause(what, modes.advice(cluster, "move-voter") if votes else "standfastctl deploy")]
 
 
@@ -70,11 +70,11 @@ def _new(cluster: Cluster, seen: Snapshot, explain: Explain, how: Route | Refuse
     """Report the machines that stand in the place of destroyed ones."""
     empty = losses.emptied(cluster, seen)
     new = [name for name in explain.new if name not in empty]
-    found = [f"a new machine stands in the place of {listed(new)}"] if new else []
+    found = [f"a new machine has taken the place of {listed(new)}"] if new else []
     found += [f"a data folder on {listed(empty)} is empty (is its disk mounted?)"] if empty else []
     what = "; ".join(found)
     if all(losses.is_begun(seen, name) for name in explain.new):
-        what = f"the replacement of {listed(explain.new)} is under way, or was interrupted"
+        what = f"the replacement of {listed(explain.new)} is in progress, or was interrupted"
     if isinstance(how, Route):
         return Cause(what, command(explain.new, explain.gone))
     return Cause(f"{what}; {how.why}", how.next, "down" if isinstance(how, Loss) else "degraded")
@@ -95,7 +95,7 @@ def _no_data(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         ]
     if not any(losses.has_log(seen, name) for name in cluster.hosts):
         return [Cause("no voter and no broker has any data", "standfastctl deploy")]
-    what = f"no voter has {cluster.quorum.title}'s data; the brokers' logs are there"
+    what = f"no voter has {cluster.quorum.title}'s data; the brokers' logs still exist"
     return [
         Cause(
             what,
@@ -113,12 +113,14 @@ def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]
     what = f"{cluster.quorum.title}'s ensemble is narrowed to {listed(members)} since a last stand"
     outside = [name for name in cluster.voters if name not in members]
     if not outside:  # the last rejoin was interrupted before it removed the records
-        return [Cause(f"{what}: its end was interrupted", f"standfastctl rejoin {members[-1]}")]
+        return [
+            Cause(f"{what}: the last rejoin was interrupted", f"standfastctl rejoin {members[-1]}")
+        ]
     what += f"; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
     name = min(outside, key=lambda n: (n in explain.new, n in explain.gone, n not in cluster.hosts))
     do = (
         command(explain.new, explain.gone) if name in explain.new else f"standfastctl rejoin {name}"
     )
     if name in explain.gone:
-        do = f"one at a time: switch {name} on, or mend its network; {do}; {DESTROYED}"
+        do = f"one at a time: switch {name} on, or fix its network; {do}; {DESTROYED}"
     return [Cause(what, do)]

@@ -64,8 +64,8 @@ class Writes:
     def stand(self) -> str:
         """Who takes writes with no second copy, as a sentence; "" where it is no last stand."""
         if self.alone and self.lowered:
-            return f"{self.alone} takes all writes alone, with no second copy"
-        lone = f"one copy lives of {places(self.single)}, and takes writes alone"
+            return f"{self.alone} accepts all writes alone, with no second replica"
+        lone = f"only one replica is left of {places(self.single)}, and accepts writes alone"
         return lone if self.single else ""
 
     @property
@@ -73,16 +73,16 @@ class Writes:
         """Which partitions take no write now, as a sentence; "" where all do."""
         kinds = {
             "without a leader": self.leaderless,
-            "led by a broker that does not answer": self.silent,
+            "led by an unreachable broker": self.silent,
             "under min ISR": self.short,
         }
         found = {why: there for why, there in kinds.items() if there}
         if not found:
             return ""
         if sum(len(numbers) for there in found.values() for numbers in there.values()) == self.all:
-            return f"nothing can be written: all {self.all} partitions are {' or '.join(found)}"
+            return f"all writes fail: all {self.all} partitions are {' or '.join(found)}"
         shown = [f"{places(there)} ({why})" for why, there in found.items()]
-        return f"nothing can be written to {listed(shown)}"
+        return f"writes fail on {listed(shown)}"
 
 
 def lives(cluster: Cluster, seen: Snapshot, name: str) -> bool:

@@ -50,14 +50,12 @@ def steps(running: Collection[Voters], wanted: Voters) -> list[Voters] | Refused
 
 def _refused(running: Collection[Voters], wanted: Voters) -> Refused | None:
     if not running:
-        return Refused("no ZooKeeper serves, and nobody says who votes", "standfastctl status")
+        return Refused("ZooKeeper is not serving, so its voters are unknown", "standfastctl status")
     lists = sorted(running, key=sorted)
     if len(lists) > 2 or len(lists[0] ^ lists[-1]) > 1:
         shown = listed([" ".join(str(number) for number, _ in sorted(of)) for of in lists])
         why = f"the voters run with lists that are more than one voter apart: {shown}"
-        return Refused(
-            why, "put the inventory's voters back as they were; then standfastctl status"
-        )
+        return Refused(why, "revert the inventory's voters; then standfastctl status")
     for number, address in sorted(frozenset().union(*running) - wanted):
         for other, at in sorted(wanted):
             if number == other:

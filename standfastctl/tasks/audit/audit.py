@@ -92,7 +92,7 @@ def audit(
     book = None
     if ledger:
         if since or until:
-            what = "is held against the whole log: without --since, --until"
+            what = "is compared with the whole log: omit --since and --until"
             raise UserError("--ledger", what)
         book = read_ledger(Path(ledger))
         if topic not in ("", book.topic):

@@ -47,7 +47,7 @@ def main(
         found = replace(found, audits={n: with_displaced(of) for n, of in found.audits.items()})
     missing = found.count("missing")
     if found.unasked:
-        connect.die("refill: not every host could be asked, so what is missing is not known")
+        connect.die("refill: some hosts are unreachable, so the missing records are unknown")
     if not missing:
         console.print("nothing to bring")
         say_gone(console, found)
@@ -102,7 +102,7 @@ def dead_letters(collector: str, topic: str, more: bool, rate: float, yes: bool)
             line = auditing.command(cluster, name, "refill", options)
             for host, answer in auditing.printed(cluster, name, line).items():
                 if isinstance(answer, OSError):
-                    well, said = False, f"{answer}; run it again, it goes on"
+                    well, said = False, f"{answer}; run it again to resume"
                 else:
                     well, said = not answer["left"], brought_back(answer)
                 console.print(Text(f"{name} on {host}: {said}", "" if well else "red"))

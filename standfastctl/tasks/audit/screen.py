@@ -210,14 +210,14 @@ def verdict(found: Found) -> str:
     untimed = resume.flags({**found.scope, "since": False, "until": False})
     retry = f"standfastctl refill{untimed} --dead-letters"
     if found.unasked:
-        return "not every host could be asked, so what is missing is not known"
+        return "some hosts are unreachable, so the missing records are unknown"
     if found.code == 0:
         return f"whole: {held}{later}"
     if found.code == 3 and not dead:
         aside = many(found.spools.count("set_aside"), "set-aside record")
         return f"whole but for {aside}: {held}{later}; next: {DISMISS}"
     if found.code == 3:
-        remedy = f"mend their cause, then {retry}"
+        remedy = f"fix their cause, then {retry}"
         return f"whole but for {many(dead, 'dead letter')}: {held}{later}; next: {remedy}"
     if missing := found.count("missing"):
         return f"{many(missing, 'record')} missing{later}; next: {refill}"
@@ -227,7 +227,7 @@ def verdict(found: Found) -> str:
     if gone := found.count("gone"):
         return f"{many(gone, 'record')} lost: older than the log, and in no sink{later}"
     if cut := found.count("cut"):
-        remedy = f"mend their cause, and {retry} before the log deletes them"
+        remedy = f"fix their cause, and {retry} before the log deletes them"
         return f"{many(cut, 'dead letter')} that only the log has whole{later}; next: {remedy}"
     if wrong := found.count("changed") + found.count("stray"):
         remedy = "read docs/develop/sinks.md#changed-and-stray-rows before you delete any"

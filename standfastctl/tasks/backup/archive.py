@@ -15,7 +15,7 @@ ABOUT, SETS, INVENTORY = "backup.json", "sets.json", "inventory/"
 FORMATS = {"zookeeper": 1, "kraft": 2}
 MODE = 0o600
 DAMAGED = (tarfile.TarError, EOFError, zlib.error, KeyError, TypeError, ValueError, OSError)
-DECRYPT = "where it is encrypted, decrypt it first: age --decrypt, or gpg --decrypt"
+DECRYPT = "if it is encrypted, decrypt it first: age --decrypt, or gpg --decrypt"
 
 
 @dataclass(frozen=True)
@@ -67,7 +67,7 @@ def unpack(content: bytes, place: str) -> Backup:
             inventory = {name.removeprefix(INVENTORY): of for name, of in parts.items()}
             return Backup(about, tree, sets, inventory, mode)
     except DAMAGED as error:
-        raise OSError(f"{place}: is no backup, or a damaged one ({error}); {DECRYPT}") from None
+        raise OSError(f"{place}: not a backup, or damaged ({error}); {DECRYPT}") from None
     newest = max(FORMATS.values())
     raise OSError(
         f"{place}: has format {version}, this release reads {newest}: update standfastctl"

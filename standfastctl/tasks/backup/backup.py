@@ -43,7 +43,9 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
     console = tasks.console()
     file = Path(to or _name(cluster, recipient))
     if file.exists() or file.is_symlink():
-        connect.die(f"backup: {file} is there already, and stays as it is: --to=ANOTHER", code=2)
+        connect.die(
+            f"backup: {file} already exists, and is not overwritten: use --to=ANOTHER", code=2
+        )
     with ending("backup"):
         try:
             key = key_of(recipient) if recipient else ""
@@ -54,29 +56,34 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
             backup = replace(backup, files=files)
             content = archive.pack(backup)
             if archive.unpack(content, str(file)) != backup:
-                raise OSError("what was packed is not what was read")
+                raise OSError("the archive does not match the data that was read")
             content = encrypted(content, key) if recipient else content
             write(file, content)
         except FileExistsError:
-            raise RefusedError(f"{file} came into being meanwhile, and stays as it is") from None
+            raise RefusedError(f"{file} was created meanwhile, and is not overwritten") from None
         except (OSError, KeyboardInterrupt) as error:
             error.add_note("nothing was written")
             raise
     console.print(f"{file}  {show_size(len(content))}", markup=False)
     console.print(f"  {STORES[cluster.metadata].summary(backup.tree)}")
     console.print(f"  the inventory: {listed(backup.files)}", markup=False)
-    console.print(f"  which sets run on {listed(backup.sets)}")
+    console.print(f"  the configurations in use on {listed(backup.sets)}")
     for name, why in silent.items():
         console.print(f"  not those of {name}: {why}", style="yellow", markup=False)
     if keys:
-        console.print("  the authority folder: whoever decrypts this can be anybody in the cluster")
+        console.print(
+            "  the authority folder: whoever decrypts this can impersonate any member of the "
+            "cluster"
+        )
     elif cluster.security:
         console.print("  not the authority folder: keep a copy of it; --recipient includes it")
     if recipient:
         whose = recipient if key == recipient else f"{recipient}, key {key}"
-        console.print(f"It was read back, then encrypted for {whose}", soft_wrap=True)
+        console.print(f"It was verified, then encrypted for {whose}", soft_wrap=True)
     else:
-        console.print("It was read back. It is not encrypted, and may hold passwords: --recipient")
+        console.print(
+            "It was verified. It is not encrypted, and may contain passwords: use --recipient"
+        )
 
 
 def _name(cluster: Cluster, recipient: str) -> str:
@@ -131,7 +138,7 @@ def write(file: Path, content: bytes) -> None:
             out.flush()
             os.fsync(out.fileno())
         if partial.read_bytes() != content:
-            raise OSError(f"{file}: the disk gives back something else than was written")
+            raise OSError(f"{file}: the file on disk differs from what was written")
         os.link(partial, file)  # a rename would take the place of a file that is there
         sync_folder(file.parent)
     finally:

@@ -14,7 +14,7 @@ GPG = ("gpg", "--batch", "--quiet", "--no-auto-key-locate", "--disable-dirmngr",
        "--trust-model", "always")  # fmt: skip
 KEY_ID = re.compile(r"(?:0x)?([0-9a-f]{8,64})(!?)")  # with "!": this very subkey
 USER_ID = re.compile(r"(.*?)(?: \(.*\))? ?<(.*)>")
-IMPORT = "an age1… or ssh-… key is age's; gpg has to know any other: gpg --import"
+IMPORT = "age1… and ssh-… keys use age; any other must be in gpg's keyring: gpg --import"
 
 
 def program(recipient: str) -> str:
@@ -50,7 +50,7 @@ def encrypted(content: bytes, recipient: str) -> bytes:
     start = GPG if name == "gpg" else (name,)
     done = _run([*start, "--encrypt", "--recipient", key_of(recipient)], content)
     if done.returncode or not done.stdout:
-        raise ToolError(f"{name} does not encrypt for {recipient!r}: {_said(done)}; {IMPORT}")
+        raise ToolError(f"{name} cannot encrypt for {recipient!r}: {_said(done)}; {IMPORT}")
     return done.stdout
 
 
@@ -85,7 +85,7 @@ def _run(command: list[str], content: bytes = b"") -> subprocess.CompletedProces
     except FileNotFoundError:
         raise ToolError(f"{name} is not installed here: apt-get install {name}") from None
     except subprocess.TimeoutExpired:
-        raise ToolError(f"{name} did not end within {SECONDS:.0f} s") from None
+        raise ToolError(f"{name} did not finish within {SECONDS:.0f} s") from None
 
 
 def _said(done: subprocess.CompletedProcess[bytes]) -> str:

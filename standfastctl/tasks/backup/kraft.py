@@ -56,7 +56,7 @@ def read(cluster: Cluster) -> dict[str, Any]:
         found = controllers.image(ANSWER)
     assert isinstance(found, Summary)
     if not found.topics:
-        what = "the controllers know no topic: the first deploy has not ended"
+        what = "the controllers have no topics: the first deploy has not finished"
         raise RefusedError(what, then="standfastctl status")
     return found.content()
 
@@ -116,10 +116,10 @@ def write(
     voters.stop(cluster)
     # Everywhere first: the snapshots of two attempts must not meet.
     tasks.all_of(tasks.run_on(cluster, names, CLEAR))
-    console.print("the controllers are stopped, and get a snapshot")
+    console.print("the controllers are stopped; writing a snapshot to each")
     tasks.all_of(connect.each(names, seed))
     voters.start(cluster)
-    console.print(f"the controllers serve on {listed(names)}: the brokers may start")
+    console.print(f"the controllers are serving on {listed(names)}: the brokers can start")
 
 
 def snapshot(

@@ -60,7 +60,7 @@ def main(file: str, yes: bool) -> int:
         connect.die(f"restore: {file}: {why}: {then}", code=2)
     before = backup.tree if backup else {}
     if brokers := sorted(cluster.without & cluster.hosts.keys()):
-        why = "a broker's disk may have what no other has; only a witness can be left out"
+        why = "a broker's disk may hold records that no other has; only a witness can be left out"
         connect.die(f"restore: without {listed(brokers)}: {why}", code=2)
     again = resume.command()
     with ending("restore", again), Lock(cluster, cluster.present, "a restore"):
@@ -73,13 +73,13 @@ def _restore(
     store = STORES[cluster.metadata]
     serving, number, before = check(cluster, before, again)
     passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
-    question = f"Stop every broker, and let {cluster.quorum.title} begin anew?"
+    question = f"Stop every broker, and rebuild {cluster.quorum.title}'s metadata?"
     if not tasks.may(cluster, yes, "restore", question):
         connect.die("restore: nothing was changed")
     if not yes:  # a voter may have come back while the question was open
         serving, number, before = check(cluster, before, again)
     tasks.all_of(tasks.run_on(cluster, cluster.hosts, STOP, STOPPED))
-    console.print("the brokers are stopped, and their disks are read")
+    console.print("the brokers are stopped; reading their disks")
     copies = _copies(cluster)
     settings = {name: topic_values(cluster, topic) for name, topic in cluster.all_topics.items()}
     replication = {name: topic.replication for name, topic in cluster.all_topics.items()}
@@ -108,13 +108,17 @@ def _copies(cluster: Cluster) -> dict[int, dict[str, Copy]]:
 def show(console: Console, made: Rebuilt) -> None:
     """Print what is restored, what may be lost, and the topics with unknown settings or no data."""
     count = sum(len(topic.partitions) for topic in made.topics.values())
-    console.print(f"{count} partitions are on the disks; the most complete copies lead")
+    console.print(f"{count} partitions are on the disks; the most complete replicas become leaders")
     if made.doubtful:
-        console.print(f"What only a missing copy had is gone: {places(made.doubtful)}", style="red")
+        console.print(
+            f"Records held only by a missing replica are lost: {places(made.doubtful)}", style="red"
+        )
     if made.unknown:
-        console.print(f"kept for ever, since nobody knows their settings: {listed(made.unknown)}")
+        console.print(
+            f"given unlimited retention, since their settings are unknown: {listed(made.unknown)}"
+        )
     if made.left_out:
-        console.print(f"in the backup, and on no disk any more: {listed(made.left_out)}")
+        console.print(f"in the backup, but no longer on any disk: {listed(made.left_out)}")
 
 
 # --- what is done ---
@@ -136,10 +140,12 @@ def _start(cluster: Cluster, console: Console) -> int:
         found = [*gates.brokers(cluster, seen), *health.whole(seen.topics)]
         return str(found[0]) if found else ""
 
-    ensemble.until(lacks, WHOLE, "every copy to be in sync")
-    console.print(f"every copy is in sync ({time.monotonic() - began:.0f} s)")
+    ensemble.until(lacks, WHOLE, "every replica to be in sync")
+    console.print(f"every replica is in sync ({time.monotonic() - began:.0f} s)")
     if cluster.tls:
-        console.print("ACLs, quotas and passwords are the inventory's; a deploy checks the rest")
+        console.print(
+            "ACLs, quotas and passwords come from the inventory; a deploy checks the rest"
+        )
         deploy(cluster)
     console.print("next: standfastctl status, and standfastctl audit")
     return 0

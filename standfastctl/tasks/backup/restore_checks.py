@@ -63,19 +63,23 @@ def refusal(cluster: Cluster, serving: bool) -> Refused | None:
     store, title = STORES[cluster.metadata], cluster.quorum.title
     if serving:  # an earlier restore may have come so far
         knows = store.knows_cluster(cluster)
-        return Refused(f"{title} serves, and knows its cluster", START) if knows else None
+        return (
+            Refused(f"{title} is serving, and has the cluster's metadata", START) if knows else None
+        )
     voters = cluster.there(cluster.voters)
     found = connect.each(voters, lambda name: connect.run(cluster, name, store.HOLDS).strip())
     if silent := [str(of) for of in found.values() if isinstance(of, OSError)]:
-        gone = "where it is a witness that is destroyed: --without it"
-        return Refused(f"what it holds is not known: {'; '.join(silent)}", f"switch it on; {gone}")
+        gone = "if it is a destroyed witness, skip it with --without"
+        return Refused(
+            f"cannot tell what data it holds: {'; '.join(silent)}", f"switch it on; {gone}"
+        )
     if holding := [name for name, of in found.items() if of]:
         hosts = [name for name in holding if name in cluster.hosts]
         then = (
-            "standfastctl status; where no quorum comes back: "
-            f"standfastctl last-stand {(hosts or holding)[0]}"
+            "standfastctl status; if no quorum comes back: standfastctl last-stand "
+            f"{(hosts or holding)[0]}"
         )
-        why = f"{title}'s data are still there on {listed(holding)}, newer than any backup"
+        why = f"{title}'s data still exist on {listed(holding)}, and are newer than any backup"
         return Refused(why, then)
     return None
 
@@ -88,20 +92,20 @@ def identify(cluster: Cluster, before: Mapping[str, Any]) -> str | Refused:
     has = {name: of.split() for name, of in answers.items()}
     if bare := [name for name, words in has.items() if "bare" in words]:
         then = f"standfastctl replace {','.join(bare)}; then standfastctl restore again"
-        return Refused(f"nothing of Standfast is on {listed(bare)}", then)
+        return Refused(f"Standfast is not installed on {listed(bare)}", then)
     ids = {
         name: of[0].partition("=")[2] for name, of in has.items() if of and name in cluster.hosts
     }
     if not ids:
-        then = "standfastctl status; where the brokers' disks are not mounted, mount them"
-        return Refused("no broker's data name a cluster", then)
+        then = "standfastctl status; if the brokers' disks are not mounted, mount them"
+        return Refused("no broker's disk has a cluster id", then)
     if len(set(ids.values())) != 1:
         said = ", ".join(f"{name}: {of}" for name, of in ids.items())
         then = (
             f"on the host with foreign data, stop Kafka and move {DATA} away; "
             "then standfastctl restore"
         )
-        return Refused(f"the brokers' data are not of one cluster ({said})", then)
+        return Refused(f"the brokers' data belong to different clusters ({said})", then)
     number = next(iter(ids.values()))
     if before and (backed_up := STORES[cluster.metadata].cluster_id(before)) != number:
         why = f"the backup is of cluster {backed_up}, the brokers' data of {number}"

@@ -118,7 +118,7 @@ def session(servers: Iterable[str]) -> Iterator[KazooClient]:
     except CommandError:
         raise
     except registered.errors() as error:
-        what = f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}"
+        what = f"cannot query ZooKeeper: {str(error) or type(error).__name__}"
         raise RemoteError(what) from error
     finally:
         client.stop()

@@ -47,7 +47,7 @@ HOLDS = sh(
 def read(cluster: Cluster) -> dict[str, Any]:
     nodes = tree.read(ensemble.serving(cluster))
     if CLUSTER not in nodes:
-        what = "ZooKeeper knows no cluster: no broker ever started"
+        what = "ZooKeeper has no cluster id: no broker has ever started"
         raise RefusedError(what, then="standfastctl status")
     return nodes
 
@@ -103,7 +103,7 @@ def write(
     if not serving:
         begin(cluster)
         console.print(
-            f"ZooKeeper serves on {listed(cluster.there(cluster.voters))}, with an empty tree"
+            f"ZooKeeper is serving on {listed(cluster.there(cluster.voters))}, with an empty tree"
         )
     servers = ensemble.serving(cluster)
     owner = subject(cluster.name, "kafka") if cluster.tls else ""
@@ -112,7 +112,7 @@ def write(
     if cluster.stage == Stage.SECURE:  # a new ensemble's top nodes are open to everybody
         tree.hand_over(servers, owner)
     tree.write(servers, {CLUSTER: {"version": "1", "id": number}}, owner)
-    console.print("ZooKeeper has its tree again: the brokers may start")
+    console.print("ZooKeeper's tree is restored: the brokers can start")
 
 
 def begin(cluster: Cluster) -> None:

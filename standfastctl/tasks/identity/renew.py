@@ -79,7 +79,10 @@ def _renew(
     failed = give(cluster, there)
     given = there.keys() - failed.keys()
     if given:
-        print(f"made anew on {listed(sorted(given))}; now each server has to show its own")
+        print(
+            f"reissued on {listed(sorted(given))}; waiting for each server to present its new "
+            "certificate"
+        )
     # After a finished change these brokers trust nobody, not even the probe that has them reload.
     missed = [] if (signs.folder / NEXT).exists() else membership.behind(seen.machines)
     for name in given & cluster.hosts.keys() & set(missed):

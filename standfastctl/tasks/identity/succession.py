@@ -39,7 +39,7 @@ from standfastctl.tasks.identity import handout, look, renew, restart
 from standfastctl.tasks.identity import lost as recovery
 from standfastctl.tasks.identity.certs import begun
 
-BEGIN = "Let new authorities be believed beside the old, and restart the consumers one by one?"
+BEGIN = "Trust the new authorities as well as the old, and restart the consumers one by one?"
 END = "Does every application elsewhere run with its new folder? Any other is locked out."
 RESTARTS = "Every broker and voter restarts, one at a time; writes pause if none can be spared."
 
@@ -102,7 +102,7 @@ def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:
         )
     folder = authority.successors(cluster)
     for mark, then in (
-        ("believed", "every server believes the new authorities beside the old"),
+        ("believed", "every server trusts the new authorities as well as the old"),
         (f"{APPLICATIONS}.signs", "every consumer has a certificate of the new authority"),
     ):
         (folder / mark).touch(0o600)
@@ -110,7 +110,7 @@ def _begin(cluster: Cluster, held: lock.Lock, again: str) -> int:
         print(then)
     if code := renew.restart_consumers(cluster, held, again):
         return code
-    _hand_out(cluster, f"add {folder / f'{CLUSTER}.crt'} to what it believes")
+    _hand_out(cluster, f"add {folder / f'{CLUSTER}.crt'} to what it trusts")
     (folder / "handed-out").touch(0o600)
     print("next: standfastctl authority --retire")
     return 0
@@ -143,9 +143,9 @@ def _retire(cluster: Cluster, held: lock.Lock, again: str) -> int:
             print(f"the old keys were made for the cluster {old.made_for}, and stay in {kept}")
         authority.retire(folder)
         _settle(cluster, held, again, applications(cluster))
-        print(f"no machine believes the old authorities any more; keep a new copy of {folder}")
-        print("applications elsewhere work on, and believe the old ones too until you do this:")
-        _hand_out(cluster, f"let it believe {folder / f'{CLUSTER}.crt'} alone")
+        print(f"no machine trusts the old authorities any more; keep a new copy of {folder}")
+        print("applications elsewhere keep working, and trust the old ones too until you do this:")
+        _hand_out(cluster, f"let it trust only {folder / f'{CLUSTER}.crt'}")
     else:
         print("no change of authorities is under way: standfastctl authority begins one")
     return renew.restart_consumers(cluster, held, again)

@@ -127,7 +127,7 @@ class Reboots(Machines):
             self.since = before or seen.at
             if before:
                 at = time.strftime("%F %T", time.localtime(before))
-                self.view.say(f"goes on with the reboot of all that began {at}")
+                self.view.say(f"resuming the reboot of all machines that began {at}")
         return due.reboots(seen, self.needs, self.since)
 
     def noted(self) -> dict[str, object]:
@@ -137,7 +137,7 @@ class Reboots(Machines):
 class Patches(Machines):
     """Patches the machines that have upgrades, or whose processes use replaced files."""
 
-    task, over = "patch", "every package is the newest, and what runs uses it"
+    task, over = "patch", "every package is up to date, and in use"
     packages = True
 
     def run(self, yes: bool) -> int:
@@ -157,8 +157,8 @@ class Patches(Machines):
         for name, said in run_on(self.cluster, self.names, update, INSTALL).items():
             if isinstance(said, OSError):
                 connect.die(
-                    f"patch: {name} does not know what is new: {said}\n"
-                    f"next: fix apt's sources or the way to its mirror there, then {self.again}"
+                    f"patch: {name} cannot update its package lists: {said}\nnext: fix apt's "
+                    f"sources or the route to its mirror there, then {self.again}"
                 )
         code = super().run(yes)
         if others:
@@ -200,7 +200,7 @@ class Taker(Stepper):
         name, before = step.host, self.boot(step.host)
         self.was = self.look_at(name).machines.get(name)
         if not before or self.was is None:
-            raise Stopped(f"{name} does not say how it is, and was left alone")
+            raise Stopped(f"{name} did not report its state, and was left alone")
         until = time.monotonic() + self.wait
         with suppress(OSError):  # the loop below sees whether it goes down
             connect.run(self.cluster, name, commands.REBOOT, seconds=DOWN)
@@ -208,7 +208,7 @@ class Taker(Stepper):
             self.view.waits(f"{name} to come back" if not now else f"{name} to go down")
             if time.monotonic() > until:
                 what = "did not come back" if not now else "did not go down"
-                raise Stopped(f"{name} {what} within {self.wait:.0f} s: look at its console")
+                raise Stopped(f"{name} {what} within {self.wait:.0f} s: check its console")
             time.sleep(EVERY)
 
     def boot(self, name: str) -> str:

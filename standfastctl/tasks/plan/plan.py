@@ -55,11 +55,11 @@ PARTS = ("machines", "topics", "registry", "overrides")
 COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 T = TypeVar("T")
 KINDS = {  # of steps, each with its title
-    "restarts": "Only a restart makes it live: the roll restarts, one process at a time",
-    "applied": "Taken without a restart: the roll applies it to what runs",
-    "links": "Comments alone: the roll notes it, no process is touched",
+    "restarts": "Needs a restart: the roll restarts one process at a time",
+    "applied": "Needs no restart: the roll applies it to the running process",
+    "links": "Only comments change: the roll touches no process",
 }
-NOTHING = "nothing to do: every host has what the inventory asks for, and runs it"
+NOTHING = "nothing to do: every host runs what the inventory specifies"
 
 
 def main(as_json: bool) -> int:
@@ -93,15 +93,15 @@ def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
 def following(found: Plan) -> str:
     """Return the command to type next, or "" if there is nothing to do."""
     if any(refusal.what in STANDS for refusal in found.refused):
-        return "standfastctl status: it says who comes back next, and how"
+        return "standfastctl status: it shows which machine to bring back next, and how"
     same = resume.flags(resume.kept("without"))
     deploy = allow.command(found.allow) if found.allow else f"standfastctl deploy{same}"
     if found.refused and all(refusal.allow for refusal in found.refused):
-        return f"put back what is refused; or, if you mean it: {deploy}"
+        return f"revert the refused changes; or, if you intend them: {deploy}"
     if found.refused:
-        return f"put back what is refused, then standfastctl plan{same}"
+        return f"revert the refused changes, then standfastctl plan{same}"
     if found.unasked:
-        return f"mend what could not be asked, then standfastctl plan{same}"
+        return f"fix the failed queries, then standfastctl plan{same}"
     if found.deploys:
         return f"{deploy}, then standfastctl roll{same}" if found.steps else deploy
     return f"standfastctl roll{same}" if found.steps else ""
@@ -184,14 +184,16 @@ def show(found: Plan, out: Console) -> None:
     sheet = _Sheet(out)
     _show_deploy(sheet, found)
     _show_roll(sheet, found.steps)
-    for note in sheet.section("Good to know", found.notes):
+    for note in sheet.section("Notes", found.notes):
         sheet.line(note)
-    title = "Refused: a deploy ends before it changes any host"
+    title = "Refused: a deploy would stop before changing any host"
     for refusal in sheet.section(title, found.refused, "bold red"):
         where = f" ({', '.join(refusal.hosts)})" if len(refusal.hosts) > 1 else ""
         sheet.line(f"{refusal.what}: {refusal.old} -> {refusal.new}{where}", style="bold")
         sheet.line(f"{refusal.why}; {refusal.instead}", 4)
-    for what in sheet.section("Could not be asked: so this is no plan", found.unasked, "bold red"):
+    for what in sheet.section(
+        "Could not be queried: this plan is incomplete", found.unasked, "bold red"
+    ):
         sheet.line(f"{what}: {found.unasked[what]}")
     word = following(found)
     out.print()
@@ -200,25 +202,25 @@ def show(found: Plan, out: Console) -> None:
 
 def _show_deploy(sheet: _Sheet, found: Plan) -> None:
     if found.install:
-        sheet.title("Never deployed to: a deploy installs and starts everything")
+        sheet.title("Not deployed yet: a deploy installs and starts everything")
         sheet.line(", ".join(found.install))
-    title = "Staged by a deploy (nothing that runs is touched by that)"
+    title = "Staged by a deploy (running services are not touched)"
     for diff in sheet.section(title, found.files):
         sheet.line(f"{diff.service}/{diff.file} on {', '.join(diff.hosts)}", style="bold")
         for text in diff.lines:
             # Not wrapped: a line of a diff is copied, and read by its first character.
             sheet.out.print(Text(f"    {text}", COLOURS.get(text[:1], "dim")), soft_wrap=True)
-    for mend in sheet.section("Put right by a deploy", found.mends):
+    for mend in sheet.section("Fixed by a deploy", found.mends):
         sheet.line(f"{', '.join(mend.hosts)}: {mend.what}")
-    for change in sheet.section("Topics: changed by a deploy, at once", found.topics):
+    for change in sheet.section("Topics: changed by a deploy, immediately", found.topics):
         sheet.change(change, 2)
 
 
 def _show_roll(sheet: _Sheet, steps: Iterable[Step]) -> None:
     for kind, of in kinds(steps).items():
         for step in sheet.section(KINDS[kind], of):
-            word = "; it does not run, and comes first" if step.down else ""
-            already = " (staged already)" if step.staged else ""
+            word = "; it is down, and goes first" if step.down else ""
+            already = " (already staged)" if step.staged else ""
             sheet.line(f"{step.service} on {', '.join(step.hosts)}{already}{word}", style="bold")
             for change in step.changes:
                 along = change.live and kind == "restarts" and not step.down

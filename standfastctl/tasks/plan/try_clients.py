@@ -49,4 +49,4 @@ def _values(rows: list[Setting]) -> dict[str, str]:
 
 
 def _sentence(place: str, error: UserError) -> str:
-    return f"{place}: no client can be made with them: {error.what}"
+    return f"{place}: cannot create a client with these settings: {error.what}"

@@ -26,7 +26,7 @@ def main(host: str, dry: bool, rate: str, yes: bool) -> int:
         seen = movement.look()
         bare = cluster.hosts[host].broker_id not in seen.registry.brokers
         if bare:
-            console.print(f"{host} is no broker yet: it is deployed on first")
+            console.print(f"{host} is not a broker yet: deploying to it first")
             seen = movement.whole(but=cluster.hosts[host])
         moves = movement.planned(seen)
         show(console, moves, movement.name, movement.rate)

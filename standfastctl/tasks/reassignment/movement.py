@@ -88,7 +88,7 @@ class Movement:
             found += gates.replicas(self.cluster, seen.topics, but=but)
             if not (found := found or unfinished(seen.topics, made)):
                 return seen
-        raise Stopped(f"the cluster was not whole within {GATE:.0f} s", found)
+        raise Stopped(f"the cluster was not healthy within {GATE:.0f} s", found)
 
     def planned(self, seen: Snapshot) -> list[Move]:
         """Return the moves that are left. Raises Stopped if a disk would not hold them."""
@@ -166,11 +166,11 @@ class Movement:
                 lost.append((topic, number))
                 back.append(Move(Copies(topic, number, of.replicas), before))
         if lost:
-            self.console.print(f"taken back, since a broker is away: {_words(lost)}")
+            self.console.print(f"cancelled, because a broker is down: {_words(lost)}")
             reassignments.begin(self._brokers(), dict.fromkeys(lost))
         if going:
             words = _words((move.of.topic, move.of.number) for move in going)
-            self.console.print(f"on their way already: {words}")
+            self.console.print(f"already in progress: {words}")
             self.step(going, seen, lambda _: None)
         return [*going, *back]
 
@@ -185,7 +185,7 @@ class Movement:
             except BaseException as error:
                 reassignments.begin(self._brokers(), dict.fromkeys(filled))
                 if isinstance(error, KeyboardInterrupt):
-                    error.add_note("what was half-way is taken back")
+                    error.add_note("unfinished moves are cancelled")
                 raise
 
     def wait(
@@ -206,7 +206,7 @@ class Movement:
                 if (len(left), size) != last:
                     last, since = (len(left), size), time.monotonic()
             time.sleep(EVERY)
-        raise Stopped(f"nothing moved for {STILL:.0f} s: {_words(filled)}; all of it is taken back")
+        raise Stopped(f"no progress for {STILL:.0f} s: {_words(filled)}; all moves are cancelled")
 
     def _brokers(self) -> list[str]:
         return self.cluster.bootstrap.split(",")

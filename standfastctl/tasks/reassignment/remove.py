@@ -56,7 +56,7 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
         seen = movement.look()
         moves = movement.planned(seen)
         if leaving.broker_id not in seen.registry.brokers:
-            console.print(f"the broker of {host} is off: the other copies fill its share")
+            console.print(f"the broker of {host} is off: its replicas are rebuilt from the others")
         show(console, moves, movement.name, movement.rate)
         if dry:
             return 0
@@ -135,7 +135,7 @@ def _stop(movement: Movement, host: str, clean: bool) -> None:
         if service in there:
             connect.run(cluster, host, sh(stop_for_good(unit)), STOP)
     ensemble.until(lambda: _runs(movement, host), GONE, f"the broker of {host} to be gone")
-    console.print(f"{host}: its services are stopped, and start no more")
+    console.print(f"{host}: its services are stopped and disabled")
     if clean:
         connect.run(cluster, host, sh(*CLEAN), STOP)
-        console.print(f"{host}: Standfast's files and the broker's copies are deleted")
+        console.print(f"{host}: Standfast's files and the broker's replicas are deleted")

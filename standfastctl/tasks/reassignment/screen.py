@@ -18,7 +18,7 @@ def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], ra
     its host; `rate` is in bytes a second.
     """
     if not moves:
-        console.print("every copy lies where it should")
+        console.print("no replica needs to move")
         return
     rows: dict[tuple[str, str, str], list[Move]] = {}
     for move in moves:
@@ -38,8 +38,8 @@ def show(console: Console, moves: Sequence[Move], name: Callable[[int], str], ra
     copies, size = sum(len(move.filled) for move in moves), sum(move.size for move in moves)
     led = sum(move.to[0] != move.of.replicas[0] for move in moves)
     console.print(
-        f"{copies} copies, {show_size(size)}, at {show_size(rate)}/s for a broker: "
-        f"about {_time(duration(moves, rate))}; {led} partitions get another preferred leader"
+        f"{copies} replicas, {show_size(size)}, at {show_size(rate)}/s per broker: about "
+        f"{_time(duration(moves, rate))}; {led} partitions get another preferred leader"
     )
 
 

@@ -34,11 +34,11 @@ class NoQuorum(RemoteError):
 
     def __init__(self, hosts: Sequence[str], title: str = "ZooKeeper") -> None:
         """`hosts` are the hosts whose voter answers, and waits for a quorum."""
-        super().__init__(f"no {title} serves: there is no quorum, or none is in reach")
+        super().__init__(f"{title} is not serving: it has no quorum, or is unreachable")
         self.next = "standfastctl status"
         if hosts:
-            then = f"where that cannot be done soon: standfastctl last-stand {hosts[0]}"
-            self.next = f"switch the silent machines on; {then}"
+            then = f"if that cannot be done soon: standfastctl last-stand {hosts[0]}"
+            self.next = f"switch the unreachable machines on; {then}"
 
 
 def look(cluster: Cluster, after: int | None = None, at: int | None = None) -> dict[str, Sight]:
@@ -59,7 +59,7 @@ def _look(cluster: Cluster, voter: Voter, after: int | None, at: int | None) -> 
     heard = questions.machines_that_answer(places, PORT)
     answers = frozenset(int(place.rpartition(":")[2]) for place in heard)
     if not answers:
-        return Sight(complaint="it answers to nothing")
+        return Sight(complaint="no response on any port")
     others = {
         f"{v.address}:{cluster.quorum.ports[-1]}": name
         for name, v in cluster.voters.items()
@@ -104,8 +104,8 @@ def serves(cluster: Cluster, host: str, voters: Iterable[int]) -> None:
         try:
             members = mode.members(every[host], list(every.values()), PORT)
         except OSError as error:
-            return f"it does not answer ({error})"
-        return "" if members == wanted else f"it serves with {sorted(members) or 'nobody'}"
+            return f"it is not responding ({error})"
+        return "" if members == wanted else f"it is serving with {sorted(members) or 'no voters'}"
 
     what = f"{cluster.quorum.title} on {host} to serve with the voters {sorted(wanted)}"
     until(there, SERVING, what)
@@ -127,7 +127,7 @@ def until(there: Callable[[], str], seconds: float, what: str) -> None:
     for _ in turns(seconds, EVERY):
         if not (why := there()):
             return
-    raise RemoteError(f"waited {seconds:.0f} s in vain for {what}: {why}")
+    raise RemoteError(f"timed out after {seconds:.0f} s waiting for {what}: {why}")
 
 
 def refuse(task: str, refused: Refused) -> NoReturn:

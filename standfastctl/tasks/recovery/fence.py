@@ -20,12 +20,15 @@ def switch_off(cluster: Cluster, name: str, task: str) -> None:
             cluster.nodes[name].fence, cwd=PROJECT, capture_output=True, text=True,
             timeout=SECONDS, stdin=subprocess.DEVNULL,
         )  # fmt: skip
-        why = f"ended with {done.returncode}: {(done.stderr or done.stdout).strip()[-300:]}"
+        why = f"exited with {done.returncode}: {(done.stderr or done.stdout).strip()[-300:]}"
         if done.returncode == 0:
             return
     except (OSError, subprocess.TimeoutExpired) as error:
         why = str(error)
     section = "hosts" if name in cluster.hosts else "witnesses"
-    by_hand = f"mend it, or switch {name} off by hand, and take {section}.{name}.fence out"
+    by_hand = (
+        f"fix the command, or switch {name} off by hand and remove {section}.{name}.fence from "
+        "the inventory"
+    )
     what = f"{name} could not be fenced: its command {why}"
     connect.die(f"{task}: stopped, the cluster was not touched: {what}\nnext: {by_hand}")

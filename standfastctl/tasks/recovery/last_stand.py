@@ -68,12 +68,12 @@ def narrow_to(cluster: Cluster, console: Console, holders: Sequence[str]) -> Non
     intact = (name for name in holders if not seen[name].fault)
     plan = last_stand(cluster, next(intact, holders[0]), counted)
     if isinstance(plan, Refused) or plan.dead:
-        what = plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} does not answer"
+        what = plan.why if isinstance(plan, Refused) else f"{plan.dead[0]} is unreachable"
         raise RefusedError(what)
     console.print(
-        f"{cluster.quorum.title} goes on with the data of {listed(plan.voters)}. What was "
-        "acknowledged while no surviving broker was in sync is lost: standfastctl audit --ledger "
-        "names it"
+        f"{cluster.quorum.title} continues with the data of {listed(plan.voters)}. Records "
+        "acknowledged while no surviving broker was in sync are lost: standfastctl audit --ledger "
+        "lists them"
     )
     _narrow(cluster, console, _record(cluster, plan), seen)
 
@@ -111,14 +111,19 @@ def _agreed(
     if isinstance(plan, Refused):
         ensemble.refuse("last-stand", plan)
     if wrong := [name for name in off if name not in plan.dead]:
-        why = f"--off names {listed(wrong)}, which answers: it is not off"
-        ensemble.refuse("last-stand", Refused(why, "standfastctl status: it says who answers"))
+        why = f"--off names {listed(wrong)}, which is still responding"
+        ensemble.refuse(
+            "last-stand", Refused(why, "standfastctl status: it shows which machines are up")
+        )
     show(console, cluster, plan)
     _fenced(cluster, console, plan, off, yes)
     after = last_stand(cluster, host, ensemble.look(cluster), fenced=True)
     if not isinstance(after, Narrow) or after.dead != plan.dead:
-        why = after.why if isinstance(after, Refused) else f"now {listed(after.dead)} are dead"
-        connect.die(f"last-stand: stopped, it changed meanwhile: {why}\nnext: standfastctl status")
+        why = after.why if isinstance(after, Refused) else f"now unreachable: {listed(after.dead)}"
+        connect.die(
+            f"last-stand: stopped, because the cluster changed meanwhile: {why}\nnext: "
+            "standfastctl status"
+        )
     return _record(cluster, plan)
 
 
@@ -135,27 +140,29 @@ def _narrow(
     done = [n for n in inside if seen[n].members == frozenset(record.voters) and seen[n].record]
     for name in inside:
         if name not in done:
-            console.print(f"{name}: {title}'s data are copied, its ensemble is narrowed")
+            console.print(f"{name}: {title}'s data are backed up, and its ensemble is narrowed")
             ensemble.narrow(cluster, name, record)
     for name in inside:
         ensemble.serves(cluster, name, record.voters)
-    console.print(f"{title} serves on {listed(inside)} ({time.monotonic() - began:.0f} s)")
+    console.print(f"{title} is serving on {listed(inside)} ({time.monotonic() - began:.0f} s)")
     alive = _brokers(cluster, inside, [name for name, at in seen.items() if at.complaint])
     if not alive:
-        console.print("no broker answers: nothing takes writes until one is back")
+        console.print("no broker is reachable: writes fail until one is back")
         return
     servers = [mode.addresses(cluster)[name] for name in inside]
     dead = {h.broker_id: cluster.brokers[n] for n, h in cluster.hosts.items() if n not in alive}
     mode.dismiss(servers, dead, record.since)
     writing(cluster, servers, alive, again=len(done) == len(inside))
-    console.print(f"{listed(alive)} {'takes' if len(alive) == 1 else 'take'} writes "
-                  f"({time.monotonic() - began:.0f} s)")  # fmt: skip
+    console.print(
+f"{listed(alive)} {'accepts' if len(alive) == 1 else 'accept'} writes "
+f"({time.monotonic() - began:.0f} s)"
+)  # fmt: skip
     left = _left_offline(cluster, alive)
     if left:
-        console.print(Text(f"offline until a host of their in-sync set is back: {places(left)}",
+        console.print(Text(f"offline until a host in their ISR is back: {places(left)}",
                            "red"))  # fmt: skip
         console.print(
-            "where that host is destroyed: standfastctl rescue shows what the others hold"
+            "if that host is destroyed: standfastctl rescue shows what the other replicas hold"
         )
 
 
@@ -195,7 +202,7 @@ def writing(cluster: Cluster, voters: list[str], alive: list[str], again: bool =
         return ""
 
     with closing(quorums.connect(cluster.metadata, voters)) as quorum:
-        ensemble.until(there, WRITES, f"{listed(alive)} to take writes")
+        ensemble.until(there, WRITES, f"{listed(alive)} to accept writes")
 
 
 # --- what is shown, and asked ---
@@ -209,17 +216,22 @@ def show(console: Console, cluster: Cluster, plan: Narrow) -> None:
     console.print(f"silent:  {listed(plan.dead) or 'none'}")
     told = _told(cluster, hosts)
     if told is None:
-        console.print(f"unknown: which partitions are in sync on {listed(hosts)}: "
-                      "no broker there answers")  # fmt: skip
+        console.print(
+f"unknown: which partitions are in sync on {listed(hosts)}: no broker there is "
+"reachable"
+)  # fmt: skip
     else:
         sync, out = told
-        console.print(f"in sync: {_count(sync)} of {_count(sync) + _count(out)} partitions on "
-                      f"{listed(hosts)}, as far as its broker was told")  # fmt: skip
+        console.print(
+f"in sync: {_count(sync)} of {_count(sync) + _count(out)} partitions on "
+f"{listed(hosts)}, according to the broker's last metadata"
+)  # fmt: skip
         if out:
             console.print(Text(f"these stay offline: {places(out)}", "red"))
     console.print(
-        "unknown: whether the silent ones took another change before they died; it would be lost.\n"
-        "         While this lasts they must stay off: together they would be a second cluster.",
+        "unknown: whether the unreachable machines committed a later change; it would be "
+        "lost.\n         They must stay off during the last stand: together they would form a "
+        "second cluster.",
     )
 
 
@@ -262,18 +274,22 @@ def _fenced(cluster: Cluster, console: Console, plan: Narrow, off: list[str], ye
     if by_hand and sorted(off) not in (sorted(by_hand), sorted(plan.dead)):
         if off:
             missing = [name for name in by_hand if name not in off]
-            why = f"--off does not name {listed(missing)}, which is silent as well"
-            ensemble.refuse("last-stand", Refused(why, f"--off {','.join(by_hand)}, if they are"))
+            why = f"--off does not name {listed(missing)}, which is unreachable too"
+            ensemble.refuse(
+                "last-stand", Refused(why, f"--off {','.join(by_hand)}, if they are switched off")
+            )
         count = len(by_hand)
-        prompt = f"type the names of those that are switched off and will stay so ({count}): "
+        prompt = (
+            f"type the names of the machines that are switched off and will stay off ({count}): "
+        )
         if not tasks.typed("last-stand", prompt, by_hand, OFF):
-            connect.die("last-stand: not those that are silent; nothing was changed")
+            connect.die("last-stand: those are not the unreachable machines; nothing was changed")
     fences = {n: cluster.voters[n].fence for n in plan.dead if cluster.voters[n].fence}
     for name, command in fences.items():
         console.print(Text(f"{name}: {' '.join(command)}"))
-    question = f"switch {listed(fences)} off with that, and go on? [yes/no] "
+    question = f"switch {listed(fences)} off with the fence command, and continue? [yes/no] "
     if fences and not (yes or tasks.typed("last-stand", question, ["yes"], OFF)):
         connect.die("last-stand: nothing was changed")
     for name in fences:
         switch_off(cluster, name, "last-stand")
-        console.print(f"{name}: is off")
+        console.print(f"{name}: switched off")

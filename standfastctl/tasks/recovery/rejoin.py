@@ -106,7 +106,7 @@ def _voter(
     if plan.ends:
         for name in cluster.voters:
             ensemble.step(cluster, name, "whole")
-        console.print("the ensemble is the inventory's again: the last stand is over")
+        console.print("the ensemble matches the inventory again: the last stand is over")
     return numbers
 
 
@@ -116,7 +116,7 @@ def _put_back(
     """After a failed rejoin, give the `moved` voters back the ensemble that they had."""
     for name in moved:
         if record := seen[name].record:
-            console.print(f"{name}: goes back to {len(record.voters)} voters")
+            console.print(f"{name}: rolling back to {len(record.voters)} voters")
             try:
                 ensemble.narrow(cluster, name, record)
             except OSError as error:
@@ -141,8 +141,8 @@ def _broker(cluster: Cluster, console: Console, host: str) -> None:
             out = [name for name, p in mine.items() if number not in p.isr]
             if not found:
                 continue
-            return f"{len(out)} of {len(mine)} copies are not in sync yet" if out else ""
-        return "no broker answers"
+            return f"{len(out)} of {len(mine)} replicas are not in sync yet" if out else ""
+        return "no broker is reachable"
 
     ensemble.until(there, IN_SYNC, f"the broker on {host} to be in sync")
     console.print(f"{host}: its broker is in sync ({time.monotonic() - began:.0f} s)")

@@ -78,7 +78,9 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
     held = holding(found)
     if later := [one.name for one in found if comes_back(one, held)]:
         found = [one for one in found if one.name not in later]
-        console.print(f"{len(later)} partitions more are whole, and led once {listed(held)} starts")
+        console.print(
+            f"{len(later)} more partitions are intact, and get a leader once {listed(held)} starts"
+        )
     show(console, found)
     destroyed = _destroyed(cluster, gone, found)
     plans = {one.name: election(one, destroyed, held) for one in found}
@@ -89,8 +91,8 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
     chosen = [one for one in found if isinstance(plans[one.name], Election)]
     if silent := sorted({host for one in chosen for host in one.isr if host in one.silent}):
         console.print(
-            f"power off {listed(silent)} before you elect: a broker that only hangs or is cut off "
-            "can still take writes, and those are lost too"
+            f"power off {listed(silent)} before you elect: a broker that is only hung or "
+            "disconnected can still accept writes, and those would be lost too"
         )
     ready = ",".join(name for name, plan in plans.items() if isinstance(plan, Election))
     again = f"standfastctl rescue --elect {ready}" + (
@@ -107,9 +109,11 @@ def _rescue(cluster: Cluster, console: Console, elect: str, gone: str, yes: bool
             then = again if ready else "when that is done: standfastctl rescue"
             why = f"refused, and nothing was changed: {name}: {plans[name]}"
             connect.die(f"rescue: {why}\nnext: {then}")
-    prompt = "type the partitions whose records are given up: "
+    prompt = "type the partitions whose missing records you accept to lose: "
     if not (yes or tasks.typed("rescue", prompt, wanted)):
-        connect.die("rescue: not the partitions that would lose records; nothing was changed")
+        connect.die(
+            "rescue: those are not the partitions that would lose records; nothing was changed"
+        )
     lock.announce(cluster, f"a rescue of {listed(wanted)}")
     _elect(cluster, console, [(one, plans[one.name]) for one in found if one.name in wanted])
     return 0 if len(wanted) == len(found) else 1
@@ -160,7 +164,7 @@ def _quorum(cluster: Cluster) -> Iterator[Quorum]:
         with closing(quorums.connect(cluster.metadata, ensemble.serving(cluster))) as quorum:
             yield quorum
     except Unknown as error:
-        raise RemoteError(f"{cluster.quorum.title} cannot be asked: {error}") from error
+        raise RemoteError(f"cannot query {cluster.quorum.title}: {error}") from error
 
 
 def _partitions(cluster: Cluster) -> Seen:
@@ -207,10 +211,10 @@ def _elect(
         _name(cluster, one, plan)
     for one, plan in chosen:
         _lead(cluster, one, plan)
-        console.print(f"{one.name}: {plan.host} leads from offset {plan.end} on")
+        console.print(f"{one.name}: {plan.host} is the leader, from offset {plan.end} on")
     console.print(
-        "next: standfastctl status; then standfastctl audit, with --ledger where there is one; "
-        "if it shows changed rows, standfastctl refill --conflicts"
+        "next: standfastctl status; then standfastctl audit, with --ledger if you have one; if it "
+        "shows changed rows, standfastctl refill --conflicts"
     )
 
 
@@ -262,7 +266,7 @@ def _destroyed(cluster: Cluster, gone: str, found: Iterable[Stranded]) -> list[s
     for name in names:
         ensemble.chosen(cluster, "rescue: --gone", name, cluster.hosts)
         if name in there:
-            connect.die(f"rescue: --gone {name}: it answers, and its disk can be read", code=2)
+            connect.die(f"rescue: --gone {name}: it is reachable, and its disk can be read", code=2)
     return names
 
 
@@ -273,7 +277,7 @@ def _wanted(elect: str, found: Iterable[Stranded]) -> list[str]:
         return names
     if unknown := [name for name in wanted if name not in names]:
         there = ", ".join(names)
-        connect.die(f"rescue: {unknown[0]}: is not without a leader; these are: {there}", code=2)
+        connect.die(f"rescue: {unknown[0]}: not an offline partition; offline are: {there}", code=2)
     if not wanted:
         connect.die("rescue: --elect names no partition", code=2)
     return list(dict.fromkeys(wanted))

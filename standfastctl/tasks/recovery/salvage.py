@@ -47,7 +47,7 @@ class Row(NamedTuple):
         if self.records is None:
             return "no leader, or no such topic: see standfastctl status"
         if self.sent:
-            return "sent again"
+            return "resent"
         if not self.acknowledged:
             return "dismissed, or not known to be acknowledged: sent only by name"
         return (
@@ -77,11 +77,11 @@ def main(send: str, dismiss: bool, yes: bool) -> int:
         if names or dismiss:
             kept = {row.name for of in found.values() for row in of.rows}
             if unknown := [name for name in names if name not in (ALL, *kept)]:
-                why = f"the log lacks nothing that is kept of {unknown[0]}"
+                why = f"the log is missing none of the saved records of {unknown[0]}"
                 connect.die(f"salvage: {why}\nnext: standfastctl salvage", code=2)
             if dismiss:
                 _show(console, found, {})
-                if not tasks.may(cluster, yes, "salvage", "Give these records up?"):
+                if not tasks.may(cluster, yes, "salvage", "Accept the loss of these records?"):
                     connect.die("salvage: nothing was changed")
             option = "--dismiss" if dismiss else f"--send={','.join(names).replace('/', '-')}"
             with Lock(cluster, list(found), "a salvage"):
@@ -111,7 +111,7 @@ def _show(console: Console, found: Mapping[str, Found], silent: Mapping[str, str
     for host, of in found.items():
         for row in of.rows:
             count = "?" if row.records is None else f"{row.records:,}"
-            unended = f"; {row.open:,} more are of open transactions" if row.open else ""
+            unended = f"; {row.open:,} more belong to open transactions" if row.open else ""
             offsets = f"{row.first} to {row.end - 1}"
             table.add_row(host, row.name, offsets, count, row.state + unended)
     if table.rows:
@@ -128,14 +128,14 @@ def _conclude(console: Console, found: Mapping[str, Found], silent: Mapping[str,
     waiting = [row for row in rows if row.acknowledged and not row.sent]
     findings = [finding for of in found.values() for finding in of.findings]
     if sent := _count(row for row in rows if row.sent):
-        console.print(f"{sent:,} records were sent again, at new offsets")
+        console.print(f"{sent:,} records were resent, at new offsets")
     if any(row.records is not None and not row.overwrites for row in waiting):
         then = "standfastctl salvage --send all"
     elif waiting:
         by_name = ",".join(dict.fromkeys(row.name for row in waiting))
-        then = f"standfastctl salvage --send {by_name}; or --dismiss, to give them up"
+        then = f"standfastctl salvage --send {by_name}; or --dismiss, to accept their loss"
     elif silent:
-        then = f"start {listed(silent)}, which may keep more; then standfastctl salvage"
+        then = f"start {listed(silent)}, which may have saved more; then standfastctl salvage"
     elif findings:
         then = f"{AFTERWARDS}; then accept what is lost: standfastctl salvage --dismiss"
     else:

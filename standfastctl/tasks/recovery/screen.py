@@ -16,7 +16,7 @@ def show(console: Console, found: Iterable[Stranded]) -> None:
     """Print a table of every replica of every stranded partition, and why hosts are silent."""
     silent = {}
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for name in ("partition", "host", "in sync", "last epoch", "end offset", "acknowledged to"):
+    for name in ("partition", "host", "in sync", "last epoch", "end offset", "high watermark"):
         table.add_column(name, justify="left" if name in ("partition", "host") else "right")
     table.add_column("")
     for one in found:
@@ -41,6 +41,6 @@ def last_chance(console: Console, found: Iterable[Stranded]) -> None:
     if not hosts:
         return
     console.print(
-        f"while a disk of {listed(hosts)} can still be read, nothing is lost: switch it on, or put "
-        "the disk into a new machine of its name"
+        f"as long as a disk of {listed(hosts)} can still be read, nothing is lost: switch it on, "
+        "or put the disk into a new machine with the same name"
     )

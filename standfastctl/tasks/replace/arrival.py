@@ -29,29 +29,31 @@ from standfastctl.tasks.lock import me
 from standfastctl.tasks.recovery.fence import switch_off
 
 PYTHON = 600.0  # seconds for apt to bring Python
-ALONE = "with --off you say that the old machine is switched off, and will stay so"
+ALONE = "--off confirms that the old machine is switched off, and will stay off"
 
 
 def measure(cluster: Cluster, console: Console, names: Sequence[str], again: str) -> None:
     """Run the preflight, and exit if one of the machines is not fit. `again` is the command that
     goes on. Raises OSError.
     """
-    console.print(f"{listed(names)}: is it fit for what is promised?")
+    console.print(f"{listed(names)}: running the preflight checks")
     tasks.all_of(connect.each(names, partial(_bring_python, cluster)))
     command = [sys.executable, "-m", "standfastctl.verify.preflight", "--json"]
     done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True)
     try:
         found = json.loads(done.stdout)
     except ValueError:
-        raise ToolError(f"the preflight says: {done.stderr.strip()}") from None
+        raise ToolError(f"preflight failed: {done.stderr.strip()}") from None
     mine = [r for r in found if r["machine"] in names]
     wrong = [r for r in mine if r["outcome"] == "failed"]
     for result in [*(r for r in mine if r["outcome"] == "unusual"), *wrong]:
         console.print(f"{result['machine']}: {result['check']}: {result['text']}")
     if wrong:
         unfit = listed(sorted({result["machine"] for result in wrong}))
-        connect.die(f"replace: {unfit} is not fit, and nothing was deployed there\n"
-                    f"next: mend that; then {again}")  # fmt: skip
+        connect.die(
+f"replace: {unfit} failed the preflight checks, and nothing was deployed there\nnext: "
+f"fix that; then {again}"
+)  # fmt: skip
     sizes, _ = tasks.split(connect.each(cluster.present, partial(_size, cluster)))
     for name in filter(sizes.__contains__, names):
         section = cluster.hosts if name in cluster.hosts else cluster.witnesses
@@ -65,13 +67,16 @@ def old_is_off(cluster: Cluster, console: Console, name: str, word: bool, yes: b
     fence = cluster.nodes[name].fence
     if fence and not word:
         console.print(f"{name}: {' '.join(fence)}")
-        question = "switch the old machine off with that? (no, if it is the new one's) [yes/no] "
+        question = (
+            "switch the old machine off with that command? (no, if it would hit the new one) "
+            "[yes/no] "
+        )
         if not (yes or tasks.typed("replace", question, ["yes"], ALONE)):
-            connect.die("replace: nothing was changed; where the old one is off: --off")
+            connect.die("replace: nothing was changed; if the old machine is off, add --off")
         switch_off(cluster, name, "replace")
         connect.run(cluster, name, "true")  # check that the fence spared the new one
     elif not word:
-        question = f"type {name} if the old machine is switched off, and will stay so: "
+        question = f"type {name} if the old machine is switched off, and will stay off: "
         if not tasks.typed("replace", question, [name], ALONE):
             connect.die("replace: nothing was changed")
 

@@ -31,7 +31,7 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
             first = first or now
             if not now.behind:
                 passed = time.monotonic() - began
-                console.print(f"{host.name}: {now.copies} copies are in sync ({passed:.0f} s)")
+                console.print(f"{host.name}: {now.copies} replicas are in sync ({passed:.0f} s)")
                 return
             if last is None or (now.left, now.behind) != (last.left, last.behind):
                 moved = time.monotonic()
@@ -42,7 +42,7 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
         if time.monotonic() - moved > STILL:
             where = f"journalctl -u kafka.service on {host.name}"
             raise RemoteError(
-                f"its copies have stood still for {STILL:.0f} s: standfastctl status; {where}"
+                f"its replicas have been stuck for {STILL:.0f} s: standfastctl status; {where}"
             )
         time.sleep(EVERY)
 

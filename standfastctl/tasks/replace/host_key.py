@@ -29,17 +29,17 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
     if key in known:
         return
     new, old = fingerprint(key), [fingerprint(one) for one in known]
-    console.print(f"{name} has a host key that is not known here:")
+    console.print(f"{name} has an unknown SSH host key:")
     console.print(f"  known  {' '.join(old) or 'none'}", soft_wrap=True)
     console.print(f"  now    {new}", soft_wrap=True)
     if word and new not in word.split(","):
-        connect.die(f"replace: {name} shows {new}, not {word}: is it the machine that you mean?")
+        connect.die(f"replace: {name} presents {new}, not {word}: is this the right machine?")
     if not word:
-        console.print(f"on its own console: {WHERE}")
+        console.print(f"to check it, on the machine's console: {WHERE}")
     ask = f"is that the new {name}? [yes/no] "
-    instead = f"where `{WHERE}` on the new machine says the same: --key {new}"
+    instead = f"if `{WHERE}` on the new machine prints the same key: --key {new}"
     if not word and not tasks.typed("replace", ask, ["yes"], instead):
-        connect.die("replace: its key was not taken, and nothing was changed")
+        connect.die("replace: its host key was not accepted, and nothing was changed")
     file = cluster.ssh.known_hosts
     if file is None:
         connect.die(
@@ -50,7 +50,7 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
     text = renewed(file.read_text() if file.exists() else "", {name, entry}, line)
     textfile.write(file.resolve(), text)  # atomically: another ssh may be reading it
     connect.read_ssh_anew()
-    console.print(f"{os.path.relpath(file)}: the key of {name} is renewed")
+    console.print(f"{os.path.relpath(file)}: updated the host key of {name}")
 
 
 def offered(cluster: Cluster, name: str) -> str:
@@ -74,7 +74,7 @@ def offered(cluster: Cluster, name: str) -> str:
             said = f"no answer within {SECONDS:.0f} s"
         if taken.exists():
             return taken.read_text().splitlines()[0]
-    raise Unreachable(f"the new {name} does not answer over SSH ({said}): is it switched on?")
+    raise Unreachable(f"the new {name} is unreachable over SSH ({said}): is it switched on?")
 
 
 def _known(cluster: Cluster, name: str) -> list[str]:

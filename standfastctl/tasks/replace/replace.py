@@ -57,7 +57,7 @@ def main(host: str, off: bool, key: str, rate: str, yes: bool, discard: bool = F
     names = list(dict.fromkeys(word.strip() for word in host.split(",")))
     for name in names:
         if name in cluster.databases:
-            why = "is a database's machine, and PostgreSQL's own backup is what brings it back"
+            why = "is a database machine: restore it from PostgreSQL's own backup"
             connect.die(f"replace: {name} {why}", code=2)
         if name in cluster.producers:
             page = "docs/operate/producers.md#replace-a-machine"
@@ -105,7 +105,9 @@ class Replacement:
         for name in (name for name in todo if name not in (*new, *emptied)):
             if why := seen.silence(name):
                 raise RemoteError(f"{name}: {why}")
-            self.console.print(f"{name}: Standfast runs there, and no replacement is under way")
+            self.console.print(
+                f"{name}: Standfast is running there, and no replacement is in progress"
+            )
             self.names.remove(name)
         if not self.names:
             print("nothing to replace; next: standfastctl status")
@@ -118,7 +120,7 @@ class Replacement:
         if self.route(seen := self.look(), SETTLES) is Route.NARROW:
             narrow_to(self.cluster, self.console, losses.holders(self.cluster, seen))
         code = self.follow(self.route(self.look(), SETTLES))
-        self.say(f"done, {time.monotonic() - began:.0f} s after the command began")
+        self.say(f"done in {time.monotonic() - began:.0f} s")
         return code
 
     def follow(self, how: Route) -> int:
@@ -138,7 +140,7 @@ class Replacement:
             return 1
         self.forget()  # from here on it is a first deploy, which `make deploy` resumes
         deploy(self.cluster)
-        self.console.print("the cluster began empty: restart the applications")
+        self.console.print("the cluster started empty: restart the applications")
         return self.verify()
 
     def join(self) -> int:
@@ -151,7 +153,7 @@ class Replacement:
         everywhere = elsewhere or decide.shut_out(self.sets, others)
         if lost := hopeless(self.cluster, self.names, seen):
             rescue.begin_empty(self.cluster, lost)
-            self.console.print(f"{places(lost)} begins empty")
+            self.console.print(f"{places(lost)} starts empty")
         with throttled(self.cluster, decide.copied(seen.topics, hosts), self.rate):
             if decide.unaware(self.cluster, self.names, self.sets, seen):
                 self.deploy(Part.BROKERS, everywhere)
@@ -163,7 +165,7 @@ class Replacement:
             # Kafka writes a topic's settings whole: removing the throttle could undo the guardian.
             seen = self.settle()
         if left := lift(self.cluster):
-            raise RemoteError(f"whether a limit for its copies is left is not known: {left[0]}")
+            raise RemoteError(f"cannot tell whether a replication throttle is still set: {left[0]}")
         whole = not (last_stand(seen) or narrowed(seen.machines.values()))
         if whole:
             self.deploy(Part.ALL, everywhere)  # the others' list of topics names the brokers too
@@ -212,7 +214,9 @@ class Replacement:
             arrival.old_is_off(self.cluster, self.console, name, off, yes)
             if (host := self.cluster.hosts.get(name)) and host.external:
                 listener = f"{host.address}:{self.cluster.ports.kafka_external}"
-                self.console.print(f"{name}: see that {host.external} is forwarded to {listener}")
+                self.console.print(
+                    f"{name}: make sure that {host.external} is forwarded to {listener}"
+                )
         gone = f"the old {listed(new)} to be gone"
         ensemble.until(lambda: decide.lives(self.cluster, new, self.look()), GONE, gone)
         arrival.record(self.cluster, new)
@@ -235,7 +239,7 @@ class Replacement:
             n for n in self.names if not (n in seen and decide.provisioned(seen[n], self.sets[n]))
         ]
         if due or everywhere:
-            self.say("is deployed on")
+            self.say("deploying to it")
             deploy(self.cluster, only=() if everywhere else due, part=part)
 
     def rejoin(self) -> None:
@@ -251,7 +255,7 @@ class Replacement:
 
     def roll(self) -> int:
         """Let the others learn the new address, one after the other."""
-        self.say("has a new address: the others learn it by a roll")
+        self.say("has a new address: rolling the others to apply it")
         return Roll(self.cluster, self.sets, lambda _: True, ROLLED, self.lock).run(yes=True)
 
     def settle(self) -> Snapshot:
@@ -263,7 +267,9 @@ class Replacement:
             elect_preferred(self.cluster, seen.topics)
             if not (lacks := decide.unsettled(self.cluster, self.names, seen)):
                 return seen
-        raise RemoteError(f"waited {SETTLES:.0f} s in vain for {listed(self.names)}: {lacks}")
+        raise RemoteError(
+            f"timed out after {SETTLES:.0f} s waiting for {listed(self.names)}: {lacks}"
+        )
 
     def sinks(self) -> int:
         """Report and refill the records lost with the hosts' parts of each sink. Return 0 or 1."""
@@ -275,9 +281,11 @@ class Replacement:
                 found = auditing.audit(self.cluster, name)
             show(self.console, found)
             if found.audits[name].unasked:
-                raise RemoteError(f"not every host could be asked what {name} lacks")
+                raise RemoteError(f"cannot tell what {name} is missing: some hosts are unreachable")
             if missing := found.count("missing"):
-                self.say(f"{missing:,} records of {name} went with its disk; the log has them")
+                self.say(
+                    f"{missing:,} records of {name} were lost with its disk; Kafka still has them"
+                )
                 code = refill.bring_all(self.cluster, self.console, found, missing, 0.0) or code
         return code
 

@@ -22,8 +22,8 @@ def finalize(cluster: Cluster, seen: Snapshot, yes: bool, journal: Journal) -> i
     wanted, features = cluster.controller.metadata_version, seen.registry.features
     again = "standfastctl status; when that is fixed, standfastctl roll"
     if wanted and not finalized(features):
-        why = seen.registry.complaint or "the controllers did not say"
-        raise RemoteError(f"the metadata version is not known: {why}\nnext: {again}")
+        why = seen.registry.complaint or "the controllers did not report it"
+        raise RemoteError(f"the metadata version is unknown: {why}\nnext: {again}")
     # A cluster that came from ZooKeeper also lacks the features that a new one is formatted with.
     levels = {
         name: n
@@ -44,9 +44,9 @@ def finalize(cluster: Cluster, seen: Snapshot, yes: bool, journal: Journal) -> i
             for name, level in levels.items():
                 controllers.raise_feature(name, level, SECONDS)
     except OSError as error:
-        what = f"the metadata version may not have risen: {error}"
+        what = f"the metadata version may not have been raised: {error}"
         raise RemoteError(f"{what}\nnext: {again}") from None
-    done = f"the metadata version is {wanted}: no older Kafka can come back"
+    done = f"the metadata version is {wanted}: Kafka can no longer be downgraded"
     journal.write("end", done)
     print(done)
     return 0

@@ -83,4 +83,7 @@ def _append(path: Path, entry: object) -> None:
             file.flush()
             os.fsync(file.fileno())
     except OSError as error:  # a full or read-only disk here is no reason to leave a host half-way
-        print(f"standfast: {path}: {error.strerror}; the hosts keep theirs", file=sys.stderr)
+        print(
+            f"standfast: {path}: {error.strerror}; the hosts still keep their own journals",
+            file=sys.stderr,
+        )

@@ -41,14 +41,14 @@ def main(yes: bool) -> int:
         if not there:
             print("nothing more to remove")
         elif away := sorted(cluster.without - cluster.producers.keys()):
-            print(f"what was put aside stays until {listed(away)} is back")
+            print(f"data put aside is kept until {listed(away)} is back")
         elif ill:
-            wrong["aside"] = f"what was put aside stays while the cluster is ill: {ill[0]}"
+            wrong["aside"] = f"data put aside is kept while the cluster is unhealthy: {ill[0]}"
         elif _agreed(there, yes):
             if not yes and _look(cluster, sets)[:2] != (there, []):
                 connect.die(
-                    "prune: the cluster changed while the question was open, so what was put "
-                    "aside stays\nnext: standfastctl prune"
+                    "prune: the cluster changed while waiting for your answer, so the data put "
+                    "aside is kept\nnext: standfastctl prune"
                 )
             wrong |= _remove(cluster, {name: list(paths) for name, paths in there.items()})
     if wrong:
@@ -100,4 +100,4 @@ def _agreed(there: dict[str, dict[str, int]], yes: bool) -> bool:
         for path, size in paths.items():
             table.add_row(name, path, show_size(size))
     console().print(table)
-    return yes or agreed("prune", "Remove it for ever?")
+    return yes or agreed("prune", "Delete it permanently?")

@@ -68,7 +68,7 @@ class Roll:
     """One roll over one cluster. `fab reboot` and `fab patch` are rolls with steps of their own."""
 
     task = "roll"
-    over = "every process runs what is staged"
+    over = "every process runs the staged configuration"
 
     def __init__(
         self,
@@ -101,9 +101,9 @@ class Roll:
         steps = self.order(seen)
         waiting = self.held_back(seen)
         if not steps and not seen.machines:
-            connect.die(f"{self.task}: no machine could be asked; next: standfastctl status")
+            connect.die(f"{self.task}: all machines are unreachable; next: standfastctl status")
         if not steps and holes:
-            print(f"what is due on {listed(holes)} is not known; elsewhere {self.over}")
+            print(f"pending changes on {listed(holes)} are unknown; elsewhere {self.over}")
             return 1
         if not steps and waiting:
             return 1
@@ -117,7 +117,7 @@ class Roll:
         elif not agreed(self.task, "Go on?"):
             return 1
         began = time.monotonic()
-        begins = f"a {self.task} of {len(steps)} begins: {names(steps)}"
+        begins = f"starting a {self.task} of {len(steps)}: {names(steps)}"
         self.journal.write("begin", begins, **self.noted())
         try:
             with self.view, self.finishing():
@@ -130,7 +130,7 @@ class Roll:
         except KeyboardInterrupt:
             left = self.left()
             self.journal.write("stopped", f"interrupted, {len(left)} left")
-            words = f"{names(left)} left; {self.again} goes on from there"
+            words = f"{names(left)} left; run {self.again} to resume"
             print(
                 f"standfast: {self.task}: interrupted, {words if left else 'nothing left'}",
                 file=sys.stderr,
@@ -140,10 +140,10 @@ class Roll:
         self.journal.write("end", ends, **self.noted())
         self.view.say(f"done: {len(self.done)} in {since(began)}", "green")
         for why in old(self.cluster, self.last.machines).values():  # files now superfluous
-            print(f"standfast: {self.task}: old files stay: {why}", file=sys.stderr)
+            print(f"standfast: {self.task}: old files were not removed: {why}", file=sys.stderr)
         holes = _holes(self.last)
         for name, why in holes.items():
-            print(f"standfast: {self.task}: {name} could not be asked ({why}); later: {self.again}")
+            print(f"standfast: {self.task}: {name} is unreachable ({why}); later: {self.again}")
         return 1 if holes or self.held_back(self.last) else 0
 
     def noted(self) -> dict[str, object]:
@@ -177,9 +177,9 @@ class Roll:
             connect.die("\n".join(f"{self.task}: refused: {one}" for one in found))
         if missing := self.missing(seen):
             connect.die(
-                f"roll: the inventory asks for other files than are staged ({names_of(missing)}): "
-                f"standfastctl deploy{resume.flags(resume.kept('without'))}, then "
-                f"standfastctl roll{resume.flags(resume.kept('only', 'wait', 'without'))}"
+                f"roll: inventory changes are not deployed yet ({names_of(missing)}): "
+                f"standfastctl deploy{resume.flags(resume.kept('without'))}, then standfastctl "
+                f"roll{resume.flags(resume.kept('only', 'wait', 'without'))}"
             )
 
     def held_back(self, seen: Snapshot) -> list[str]:
@@ -216,14 +216,17 @@ class Roll:
             # A step that the operator was not shown comes last, and ends the roll.
             step = min(steps, key=lambda s: not self.was_shown(s, seen))
             if not self.was_shown(step, seen):
-                raise Stopped(f"{step.name} is due now, and was not when this {self.task} began")
+                raise Stopped(
+                    f"{step.name} has a pending change that it did not have when this {self.task} "
+                    "began"
+                )
             # The kind counts: after a restart, an "apply" step may remove the broker's overrides.
             if any(
                 (d.host, d.service, d.kind) == (step.host, step.service, step.kind)
                 for d in self.done
             ):
-                raise Stopped(f"{step.name} is due again though it was made live: who changes it?")
-            self.view.at(step, "waits for its gate", seconds, [s for s in steps if s != step])
+                raise Stopped(f"{step.name} changed again after it was applied: who changes it?")
+            self.view.at(step, "checking the cluster", seconds, [s for s in steps if s != step])
             findings = gates.before(self.cluster, seen, step)
             if not findings:
                 self.count = len(steps)
@@ -232,7 +235,7 @@ class Roll:
             if self.interrupted:
                 raise KeyboardInterrupt
             if time.monotonic() > end:
-                raise Stopped(f"{step.name} is next, and its gate did not open", findings)
+                raise Stopped(f"{step.name} is next, but it is not safe to proceed", findings)
             time.sleep(EVERY)
 
     def was_shown(self, step: Due, seen: Snapshot) -> bool:
@@ -261,7 +264,7 @@ class Roll:
             if self.interrupted:
                 raise KeyboardInterrupt
             self.interrupted = True
-            self.view.say("stops after this step; Ctrl-C again leaves at once", "yellow")
+            self.view.say("stopping after this step; press Ctrl-C again to quit now", "yellow")
 
         signals = (signal.SIGINT, signal.SIGTERM)
         before = [signal.signal(number, interrupted) for number in signals]
@@ -280,10 +283,8 @@ class Roll:
             left = []
         lines = [f"{self.task}: stopped after {after}, {len(self.done)} done: {stop}"]
         lines += [f"  {finding}" for finding in stop.findings]
-        lines.append(f"  not done: {names(left)}" if left else "  nothing else was due")
-        lines.append(
-            f"  next: standfastctl status; when that is mended, {self.again} goes on from here"
-        )
+        lines.append(f"  not done: {names(left)}" if left else "  nothing else was pending")
+        lines.append(f"  next: standfastctl status; once that is fixed, run {self.again} to resume")
         connect.die("\n".join(lines))
 
 

@@ -22,7 +22,7 @@ from standfastctl.tasks import console
 WORDS = {
     "restart": "restart",
     "apply": "without a restart",
-    "confirm": "look whether it is well",
+    "confirm": "check its health",
     "reboot": "reboot",
     "install": "install",
 }
@@ -105,7 +105,7 @@ class View:
             said, at = self._said
             new = why != said and time.monotonic() - at > QUIET
             if self._live is None and why and new:
-                self._print(f"          waits for: {why}", soft_wrap=True)
+                self._print(f"          waiting for: {why}", soft_wrap=True)
                 self._said = (why, time.monotonic())
 
     def _print(self, what: RenderableType, soft_wrap: bool = False) -> None:
@@ -126,7 +126,7 @@ class View:
             now = time.monotonic()
             text = f"{what} ({now - since:.0f} of {until - since:.0f} s at most)"
             if self._waits:
-                text += f"\n  waits for: {self._waits}"
+                text += f"\n  waiting for: {self._waits}"
             if self._left:
                 text += f"\n  after it: {len(self._left)} more, {self._about(self._left)}"
             return Text(text, style="cyan")

@@ -42,7 +42,7 @@ CRASHES = 2  # restarts by systemd after which the roll stops waiting for a proc
 DOING = {
     "restart": "restarting it",
     "apply": "applying it without a restart",
-    "confirm": "looking whether it is well",
+    "confirm": "checking its health",
     "reboot": "rebooting it",
     "install": "installing them",
 }
@@ -134,7 +134,9 @@ class Stepper:
             try:
                 alter(self.cluster, self.cluster.hosts[step.host].broker_id, step.settings)
             except Declined as error:
-                self.view.say(f"{step.name}: Kafka declined ({error}): a restart in its place")
+                self.view.say(
+                    f"{step.name}: Kafka rejected the change ({error}): restarting instead"
+                )
                 return replace(step, kind="restart")
         self.command(step, commands.applied(step.service, step.fingerprint))
         return step
@@ -163,7 +165,7 @@ class Stepper:
         Raises Unwell if the process keeps crashing or stays ill, and Stopped for anything else.
         """
         asked = began = time.monotonic()
-        self.view.at(step, "waits until it is well", self.wait)
+        self.view.at(step, "waiting until it is healthy", self.wait)
         wanted = IN_A_ROW.get(step.service, CONSUMER_IN_A_ROW)
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
@@ -197,21 +199,22 @@ class Stepper:
             if not own and rest and step.service == "kafka":
                 elect_preferred(self.cluster, seen.topics)
             lacks = [*own, *rest]
-            self.view.waits(str(lacks[0]) if lacks else f"{wanted - row} more healthy looks")
+            more = f"{wanted - row} more health check{'s' * (wanted - row > 1)}"
+            self.view.waits(str(lacks[0]) if lacks else more)
             if machine is None and looked - answered > GONE:
-                raise Stopped(f"{step.host} does not answer any more", own)
+                raise Stopped(f"{step.host} has become unreachable", own)
             if own and crashes >= CRASHES:
-                raise Unwell(f"{step.name} does not stay up: started again {crashes} times", own)
+                raise Unwell(f"{step.name} keeps crashing: restarted {crashes} times", own)
             shown = machine.units.get(step.unit, {}) if machine else {}
             if shown.get("SubState") == "start-pre" and looked - asked < READS:
                 began = looked  # after a rollback the start gate would read the whole log again
             elif time.monotonic() - began > self.wait:
-                within = f"within {self.wait:.0f} s"
+                limit = f"{self.wait:.0f} s"
                 if machine is None:  # the process's health is unknown: put nothing back
-                    raise Stopped(f"{step.host} did not say {within} how {step.name} is", own)
+                    raise Stopped(f"{step.host} did not report on {step.name} within {limit}", own)
                 if own:
-                    raise Unwell(f"{step.name} was not well {within}", lacks)
-                raise Stopped(f"{step.name} is well, the rest was not {within}", lacks)
+                    raise Unwell(f"{step.name} failed its health check for {limit}", lacks)
+                raise Stopped(f"{step.name} is up; the cluster did not recover in {limit}", lacks)
             if own and step.service != "kafka":
                 self.listens(step)
             elif own and self.rejoined(step):
@@ -258,9 +261,11 @@ class Stepper:
     def put_back(self, step: Due, unwell: Unwell) -> NoReturn:
         """Give a process back the set that it was last healthy with, and stop. Raises Stopped."""
         if step.good is None or step.good == step.fingerprint:
-            raise Stopped(f"{unwell}; there is no other set to put back", unwell.findings)
-        self.view.say(f"{unwell}: putting back what it ran before ({step.good})", "red")
-        self.journal.write("put back", f"{unwell}: {step.good} put back", step)
+            raise Stopped(
+                f"{unwell}; there is no earlier configuration to roll back to", unwell.findings
+            )
+        self.view.say(f"{unwell}: rolling back to {step.good}", "red")
+        self.journal.write("put back", f"{unwell}: rolled back to {step.good}", step)
         back = replace(step, fingerprint=step.good)
         began = time.monotonic()
         try:
@@ -274,12 +279,10 @@ class Stepper:
             self.settle(back)
         except (Stopped, Declined) as error:
             findings = [*unwell.findings, *getattr(error, "findings", [])]
-            sentence = (
-                f"{unwell}; what it ran before was put back, and it is not well either: {error}"
-            )
+            sentence = f"{unwell}; it was rolled back, and is still unhealthy: {error}"
             raise Stopped(sentence, findings) from None
         passed = time.monotonic() - began
-        sentence = f"{unwell}; what it ran before was put back, and is healthy ({passed:.0f} s)"
+        sentence = f"{unwell}; it was rolled back, and is healthy ({passed:.0f} s)"
         raise Stopped(sentence, unwell.findings)
 
 

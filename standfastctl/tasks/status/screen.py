@@ -65,7 +65,8 @@ def _verdict(status: Status) -> RenderableType:
                 "-", Text(cause.what, DOUBT if cause.state == "full" else COLOURS[cause.state])
             )
         first = do == found.next
-        table.add_row("", Text(f"{'next' if first else 'do'}: {do}", "bold" if first else ""))
+        if do:
+            table.add_row("", Text(f"{'next' if first else 'do'}: {do}", "bold" if first else ""))
     if len(found.causes) > SHOWN:
         table.add_row("-", f"and {len(found.causes) - SHOWN} more: standfastctl status --json")
     return Group(Text(found.headline, f"bold {COLOURS[found.state]}"), table)
@@ -259,18 +260,18 @@ def _footer(status: Status) -> RenderableType:
 def _stale(status: Status) -> Text | None:
     """Say where staleness is unknown; None if nowhere. The causes list what is known stale."""
     if status.unrendered:
-        return Text(f"not known: {status.unrendered}", DOUBT)
+        return Text(f"unknown: {status.unrendered}", DOUBT)
     unasked = [name for name, view in status.overview.hosts.items() if view.unasked]
-    return Text(f"not known of {listed(unasked)}", DOUBT) if unasked else None
+    return Text(f"unknown for {listed(unasked)}", DOUBT) if unasked else None
 
 
 def _last_roll(status: Status) -> Text:
     roll = status.overview.last_roll
     if roll is None:
-        return Text("none that the hosts know of")
+        return Text("none recorded")
     when = time.strftime("%F %T", time.localtime(roll.at))
     ago = span(max(0.0, status.at - roll.at))
-    word = "" if roll.over else "not over; last: "
+    word = "" if roll.over else "unfinished; last event: "
     by = f" ({roll.by.partition(',')[0]})" if roll.by else ""
     style = "" if roll.event == "end" else DOUBT
     # A step lists every changed line, which can fill the screen. --json has them all.
@@ -284,5 +285,5 @@ def _disk_words(status: Status) -> Text:
     rate, why = wanted.per_day, "promised"
     if faster := [d for d in disks if d.rate == WRITTEN]:
         rate, why = max(d.bytes_per_day for d in faster), WRITTEN
-    enough = f"enough: the {wanted.days:g} days kept fit"
+    enough = f"enough: {wanted.days:g} days of retention fit"
     return Text(f"days at {show_size(rate)} a day each ({why}); {enough}")

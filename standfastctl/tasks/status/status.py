@@ -60,7 +60,7 @@ Sets = Mapping[str, Sequence[FileSet]]
 def main(as_json: bool, watch: bool, wait: float = LONGEST) -> int:
     """Show the status. Return the exit code: 0 full, 1 anything else, 130 Ctrl-C."""
     if wait <= 0:
-        connect.die("status: --wait must be seconds above 0", code=2)
+        connect.die("status: --wait must be a number of seconds above 0", code=2)
     cluster = connect.begin("status of", may_be_new=True)
     sets, why = rendered(cluster)
     if watch:

@@ -31,9 +31,9 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
     if found := last_stand.refusals(everybody, seen):
         return Refused(str(found[0]), "standfastctl status")
     if silent := [name for name, why in seen.unasked.items() if why != BARE]:
-        why = f"{silent[0]} does not answer over SSH ({seen.unasked[silent[0]]})"
+        why = f"{silent[0]} is unreachable over SSH ({seen.unasked[silent[0]]})"
         return Refused(
-            why, f"switch it on; where it died for good: standfastctl replace {silent[0]}"
+            why, f"switch it on; if it is gone for good: standfastctl replace {silent[0]}"
         )
     port = cluster.ports.kafka
     brokers = set(health.strangers(cluster, seen.registry).values())
@@ -50,7 +50,7 @@ def refusal(cluster: Cluster, everybody: Cluster, running: Collection[Voters]) -
     for name, node in everybody.voters.items():
         ill = health.serves(cluster, name, seen.voters.get(name))
         if ill and (node.zookeeper_id, node.address) in steady:
-            return Refused(str(ill[0]), "standfastctl status: mend that first")
+            return Refused(str(ill[0]), "standfastctl status: fix that first")
     wanted = voters_of(cluster)
     for name in cluster.hosts:
         here = seen.machines[name].set_of("kafka") if name in seen.machines else None

@@ -20,9 +20,9 @@ from standfastctl.tasks.recovery import ensemble, rescue
 from standfastctl.tasks.replace.replace import Replacement
 from standfastctl.tasks.roll.roll import Roll, Stopped
 from tests.unit import migration_base
+from tests.unit.audit_base import answer
 from tests.unit.snapshots_base import seen
-from tests.unit.standfast.collector.audit.test_audit import answer
-from tests.unit.tasks.replace.test_replace import looks
+from tests.unit.tasks.replace.replace_base import looks
 from tests.unit.verify_base import lab
 
 CONTACTS = [
@@ -50,7 +50,7 @@ def suggested(monkeypatch, capsys):
     for owner, name in CONTACTS:
         monkeypatch.setattr(owner, name, MagicMock(side_effect=KeyboardInterrupt))
 
-    def suggested(line, ending=" goes on from", stream="err"):
+    def suggested(line, ending=" to resume", stream="err"):
         name, given = parsed(line)
         with pytest.raises(SystemExit):
             COMMANDS[name].task.body(Context(), **given)

@@ -117,4 +117,4 @@ def test_an_alarm_tells_that_it_is_away() -> None:
     voters = dict.fromkeys(("kafka1", "kafka2", "kafka3"), "follower")
     brokers = {**dict.fromkeys(voters, True), "kafka4": False}
     found = away(Seen("kafka1", voters, brokers))
-    assert found == {"away-kafka4": "kafka4: no answer from its broker"}
+    assert found == {"away-kafka4": "kafka4: cannot reach its broker"}

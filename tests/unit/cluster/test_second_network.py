@@ -25,7 +25,7 @@ from standfastctl.cluster.security import identities
 from standfastctl.cluster.security.identities import OWN, Identity
 from standfastctl.connect import authority, handshake
 from standfastctl.verify import listeners
-from tests.unit.cluster.plan.test_consent import LAB, running, sets
+from tests.unit.cluster.plan.plan_base import LAB, running, sets
 from tests.unit.company_base import MAKE, company
 from tests.unit.inventory_base import KRAFT, PLAIN, loaded, problems
 from tests.unit.verify_base import machine
@@ -141,7 +141,7 @@ def test_the_second_network_reaches_its_port_alone_and_the_clients_do_not() -> N
 @pytest.mark.parametrize(
     ("new", "why"),
     [
-        (INSIDE, "the brokers would stop listening at port 9095"),
+        (INSIDE, "the brokers would stop listening on port 9095"),
         (replace(exposed(), firewall=replace(WALL, external=(CLIENT,))), "the firewall would drop"),
         (exposed("{name}.example.org:9095"), "the certificate would lose kafka1.example.net"),
         (exposed("{name}.example.org:9095", names=("kafka1.example.net",)), ""),

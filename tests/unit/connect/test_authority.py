@@ -66,7 +66,7 @@ def test_what_is_no_request_is_not_signed(signs: Authority) -> None:
     [
         (KAFKA, 0, ""),
         (KAFKA, 240, ""),
-        (KAFKA, 250, "is valid until"),
+        (KAFKA, 250, "expires on"),
         (replace(KAFKA, address="10.0.0.12"), 0, "is for 10.0.0.11, should be 10.0.0.12"),
         (replace(KAFKA, cluster="x"), 0, "is that of CN=kafka,O=test, should be CN=kafka,O=x"),
         (replace(KAFKA, authority="applications"), 0, "is signed by another authority"),
@@ -82,7 +82,7 @@ def test_a_certificate_is_renewed_where_it_says_something_else_or_ends_soon(
 
 def test_who_is_believed_is_compared_as_well(signs: Authority) -> None:
     files = signs.files(KAFKA)
-    assert judged(signs, KAFKA, {**files, CLIENTS: files[SERVERS]}) == "believes other authorities"
+    assert judged(signs, KAFKA, {**files, CLIENTS: files[SERVERS]}) == "trusts other authorities"
     assert wrong(KAFKA, {}, signs.certificates, datetime.now(UTC)) == "is missing"
 
 

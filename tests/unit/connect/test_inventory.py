@@ -46,7 +46,7 @@ def test_the_machines_that_are_named_are_left_out(monkeypatch: pytest.MonkeyPatc
     [
         ("kafak2", "without kafak2: no such machine; did you mean kafka2?"),
         ("db9", "without db9: no such machine; there are kafka1, kafka2"),
-        ("kafka1,kafka2,kafka3 witness1 witness2", "nothing is left"),
+        ("kafka1,kafka2,kafka3 witness1 witness2", "excludes every machine"),
     ],
 )
 def test_what_makes_no_sense_ends_with_a_sentence(

@@ -21,16 +21,7 @@ from standfastctl.drills.deploys import STAGE
 from standfastctl.drills.history import Pause
 from standfastctl.drills.result import Fault, Result, in_sink
 from standfastctl.drills.screen import Screen
-from tests.unit.drills.test_result import ledger, tally
-
-ROOT = Path(__file__).resolve().parents[3]
-
-
-def shown(what: object, width: int = 80) -> str:
-    console = Console(file=io.StringIO(), width=width)
-    console.print(what)
-    assert isinstance(console.file, io.StringIO)
-    return console.file.getvalue()
+from tests.unit.drills.drills_base import ROOT, ledger, shown, tally
 
 
 def result() -> Result:

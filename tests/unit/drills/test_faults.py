@@ -20,8 +20,8 @@ from standfastctl.drills.judge import ladder
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.seen import java_hash
 from tests.unit.kafka_base import Kafka
-from tests.unit.standfast.host.on_disk.test_zookeeper import HEAD, ZEROS, snapshot, transaction
 from tests.unit.verify_base import lab
+from tests.unit.zookeeper_base import HEAD, ZEROS, snapshot, transaction
 
 
 def test_a_cut_loses_packets_both_ways_and_one_way_only_one() -> None:

@@ -5,50 +5,9 @@ from typing import Any
 
 import pytest
 
-from standfast.feed.ledger import Ledger
-from standfast.ranges import Ranges
 from standfastctl.drills.result import Result, in_sink
 from standfastctl.drills.wait import NotYet, Overdue, wait_until
-
-FEED = "drill-1"
-
-
-def ledger(*pairs: tuple[int, int]) -> Ledger:
-    whole = Ranges(pairs)
-    return Ledger(FEED, "trades", "generator seed=1", 1, whole, whole)
-
-
-def tally(
-    sequences: list[list[int]],
-    offsets: list[list[int]] | None = None,
-    *,
-    again: list[list[int]] = [],  # noqa: B006 never changed
-    conflicts: int = 0,
-    feed: str = FEED,
-) -> dict[str, Any]:
-    """What `standfast tally` prints of a sink with one partition of one feed."""
-    offsets = sequences if offsets is None else offsets
-    place = {"topic_id": "A", "partition": 0}
-    return {
-        "kind": "sqlite",
-        "newest_stored_at": 1,
-        "partitions": [
-            {**place, "topic": "trades", "offsets": offsets, "dead_letters": [], "conflicts": []}
-        ],
-        "feeds": [
-            {
-                "feed": feed,
-                "topic": "trades",
-                "sequences": sequences,
-                "repeats": sum(b - a + 1 for a, b in again),
-                "clashes": 0,
-                "repeated_sequences": again,
-                "conflicts": conflicts,
-                "dead_letter_sequences": [],
-                "places": [{**place, "offsets": offsets}],
-            }
-        ],
-    }
+from tests.unit.drills.drills_base import FEED, ledger, tally
 
 
 def result(*tallies: dict[str, Any], acknowledged: tuple[int, int] = (1, 100)) -> Result:

@@ -11,7 +11,7 @@ from standfastctl.drills.spool.judge import Record, judge, lost, problems
 from standfastctl.drills.spool.last_step import Outcome
 from standfastctl.drills.spool.remote import Application
 from standfastctl.drills.wait import Ended
-from tests.unit.drills.test_demo import ROOT, shown
+from tests.unit.drills.drills_base import ROOT, shown
 
 A, B, C = (Record("app", number, content) for number, content in enumerate("abc", 1))
 GOOD, LOSSY = judge([A, B, C], [[A, B, C]]), judge([A, B, C], [[A]])

@@ -71,11 +71,11 @@ def test_what_is_closed_is_known_at_once_and_nobody_is_asked_what_it_cannot_answ
     answers = ask.everything(here(closed, closed), {}, PARTS, seconds=10)
     assert time.monotonic() - began < 5
     assert all("Connection refused" in why for why in complaints(answers, "voters"))
-    assert complaints(answers, "topics") == ["no broker answers"]
-    assert set(complaints(answers, "groups")) == {"no broker answers"}
-    assert complaints(answers, "registry")[0].startswith("no ZooKeeper voter serves")
+    assert complaints(answers, "topics") == ["no broker is reachable"]
+    assert set(complaints(answers, "groups")) == {"no broker is reachable"}
+    assert complaints(answers, "registry")[0].startswith("no ZooKeeper voter is serving")
     # A broker that does not answer is not asked for its settings.
-    assert all("does not answer" in why for why in complaints(answers, "overrides"))
+    assert all("is unreachable" in why for why in complaints(answers, "overrides"))
 
 
 def test_what_never_answers_is_not_waited_for_longer_than_allowed(silent: int) -> None:
@@ -116,16 +116,16 @@ def test_nobody_by_the_deadline_is_nobody() -> None:
 
 def test_what_a_machine_prints_and_nobody_can_read_is_a_complaint() -> None:
     assert ask.read('{"units": {}}') == {"units": {}}
-    assert "makes no sense" in ask.read('{"units": {')["complaint"]
+    assert "invalid response" in ask.read('{"units": {')["complaint"]
     assert "complaint" in ask.read("")
 
 
 def test_a_machine_that_cannot_be_asked_is_a_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
     def away(_: Cluster, name: str, *more: object) -> str:
-        raise OSError(f"{name}: cannot be asked over SSH: timed out")
+        raise OSError(f"{name}: unreachable over SSH: timed out")
 
     monkeypatch.setattr(connect, "run", away)
-    assert ask.machine(LAB, "kafka1", {}) == {"complaint": "cannot be asked over SSH: timed out"}
+    assert ask.machine(LAB, "kafka1", {}) == {"complaint": "unreachable over SSH: timed out"}
 
 
 # --- a controller that reaches the hosts by SSH alone ---
@@ -162,7 +162,7 @@ def test_a_healthy_cluster_is_healthy_though_only_ssh_reaches_it(
     found = verdict(LAB, seen, {}, {})
     assert seen.by in LAB.voters
     assert found.state == "full"
-    assert "the control node reaches neither Kafka (9092) nor ZooKeeper (2181)" in found.line
+    assert "the control node cannot reach Kafka (9092) or ZooKeeper (2181)" in found.line
     assert "open ports 9092 and 2181 from here to every host" in found.next
 
 
@@ -191,11 +191,11 @@ def test_what_only_this_controller_does_not_reach_is_not_called_down(
     monkeypatch: pytest.MonkeyPatch, closed: int
 ) -> None:
     def older(_: object) -> str:
-        raise OSError("kafka1: `standfast ask` ended with 2: no such subcommand")
+        raise OSError("kafka1: `standfast ask` exited with 2: no such subcommand")
 
     found = verdict(LAB, snapshot(by_ssh(monkeypatch, closed, older)), {}, {})
-    assert found.headline == "unknown: whether anything can be written, nobody could say"
-    assert "though Kafka runs on kafka1, kafka2 and kafka3" in found.line
+    assert found.headline == "unknown: write availability is unknown"
+    assert "although Kafka is running on kafka1, kafka2 and kafka3" in found.line
     assert "open ports 9092 and 2181" in found.next
 
 
@@ -203,7 +203,7 @@ def test_servers_that_answer_nobody_are_down_also_where_they_were_asked_by_ssh(
     monkeypatch: pytest.MonkeyPatch, closed: int
 ) -> None:
     found = verdict(LAB, snapshot(by_ssh(monkeypatch, closed, printed)), {}, {})
-    assert found.headline == "down: nothing can be written: no broker answers"
+    assert found.headline == "down: all writes fail: no broker is reachable"
 
 
 def printed(request: dict[str, Any]) -> str:

@@ -62,9 +62,9 @@ SILENCE = {
     "a busy systemd": ("exec sleep 60", "systemd did not answer within 0.2 s"),
     "one that fails half-way": (
         "echo Id=kafka.service; echo ActiveState=active; exit 1",
-        "systemd said nothing of zookeeper.service",
+        "systemd reported nothing for zookeeper.service",
     ),
-    "an empty answer": ("exit 0", "systemd said nothing of zookeeper.service"),
+    "an empty answer": ("exit 0", "systemd reported nothing for zookeeper.service"),
 }
 
 

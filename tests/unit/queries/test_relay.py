@@ -42,7 +42,7 @@ def test_the_backlog_is_read_whether_the_relay_runs_or_not(tmp_path_factory, mon
             process.wait()
     killed = producer(relay.look(asked | {"topics": ["trades", "new"]}))
     assert (running.refusal, running.unread, running.spools["trades"].waiting) == ("", {}, 3)
-    assert killed.refusal.startswith("does not answer at unix:")
+    assert killed.refusal.startswith("is not responding at unix:")
     assert killed.spools["trades"].waiting == 3
     assert killed.spools["trades"].seconds > running.spools["trades"].seconds
     assert list(killed.unread) == ["new"]

@@ -85,7 +85,7 @@ def test_what_was_kept_does_not_go_again(shell: SimpleNamespace) -> None:
 
 def test_what_is_gone_already_is_not_kept(shell: SimpleNamespace) -> None:
     found = shell.printed(shell.load(2), shell.back, f"{shell.keep} 2>&1 || echo refused")
-    assert "the old rules are back: deploy again" in found[0]
+    assert "so they were rolled back: deploy again" in found[0]
     assert found[1:] == ["refused"]
 
 
@@ -132,9 +132,7 @@ def test_one_that_would_lock_itself_out_is_refused(
     monkeypatch: pytest.MonkeyPatch, said: str
 ) -> None:
     address, port = said.split()[0], said.split()[3]
-    with pytest.raises(
-        DeployError, match=f"kafka1 sees the control node come from {address} to port {port}"
-    ):
+    with pytest.raises(DeployError, match=f"connects to kafka1 from {address} on port {port}"):
         refuse(monkeypatch, said)
 
 

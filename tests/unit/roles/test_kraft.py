@@ -57,8 +57,8 @@ def test_an_id_is_made_only_for_machines_that_hold_none(
     ("disks", "says"),
     [
         ([NEW, NEW, NEW, NEW, DOWN], "witness2 may hold the cluster's data"),
-        ([NEW, NEW, DOWN, DOWN, DOWN], "no machine that was asked has the cluster's id"),
-        ([BROKER, NEW, NEW, NEW, NEW], "Kafka's data on kafka1: .* standfastctl restore"),
+        ([NEW, NEW, DOWN, DOWN, DOWN], "no reachable machine has the cluster id"),
+        ([BROKER, NEW, NEW, NEW, NEW], "but Kafka has data on kafka1: .* standfastctl restore"),
         ([replace(BROKER, controller="old")] * 3 + [FORMATTED] * 2, "standfastctl restore"),
         ([NEW, NEW, NEW, VOTER, VOTER], "kafka1, kafka2 and kafka3 hold no metadata"),
         ([HOST, HOST, HOST, VOTER, Disks("other")], "other on witness2:/var/lib/kafka-controller"),
@@ -74,7 +74,7 @@ def test_no_quorum_begins_beside_data_that_it_would_not_know(
 def test_a_replacement_founds_no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(PART, Part.SERVICES)
     assert decided(monkeypatch, NEW, NEW, HOST, NEW, NEW) == ("old", False)
-    with pytest.raises(DeployError, match="has the cluster's id"):
+    with pytest.raises(DeployError, match="has the cluster id"):
         decided(monkeypatch, *[NEW] * 5)
 
 

@@ -1,7 +1,5 @@
 """A monitor's service is not left down by a configuration that it cannot load."""
 
-import os
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -9,17 +7,7 @@ import pytest
 from roles.monitor import check_routes
 from roles.sets.operations import or_roll_back
 from standfastctl.cluster.files.render import FileSet
-
-
-def shell(command: str, folder: Path, **tools: str) -> subprocess.CompletedProcess[str]:
-    """Run `command` with these scripts first in the PATH."""
-    for name, script in tools.items():
-        (folder / name).write_text(f"#!/bin/sh\n{script}\n")
-        (folder / name).chmod(0o755)
-    env = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
-    return subprocess.run(
-        ["sh", "-c", command], env=env, capture_output=True, text=True, timeout=60
-    )
+from tests.unit.system_base import shell
 
 
 def test_routes_that_amtool_rejects_stop_the_deploy_and_are_not_quoted(tmp_path: Path) -> None:

@@ -18,8 +18,7 @@ from standfastctl.cluster.files import layout
 from standfastctl.cluster.files.render import Artifact
 from standfastctl.cluster.health.services import links
 from standfastctl.paths import HOME
-from tests.unit.cluster.system.test_system import bare
-from tests.unit.roles.test_monitor import shell
+from tests.unit.system_base import bare, shell
 from tests.unit.verify_base import lab, machine, sets
 
 
@@ -45,7 +44,7 @@ def test_a_link_is_moved_only_to_a_program_that_is_there(tmp_path: Path) -> None
 def test_a_failed_installation_names_the_packages(tmp_path: Path) -> None:
     done = shell(installing(["nftables"]), tmp_path, **{"apt-get": "echo E: no mirror; exit 100"})
     assert done.returncode == 1
-    assert "E: no mirror" in done.stderr and "apt did not install nftables" in done.stderr
+    assert "E: no mirror" in done.stderr and "apt could not install nftables" in done.stderr
 
 
 def test_a_tree_for_another_python_is_unpacked_again() -> None:

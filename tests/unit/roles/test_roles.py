@@ -9,6 +9,8 @@ import pwd
 import runpy
 import subprocess
 import tarfile
+import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -21,6 +23,7 @@ from pyinfra.api.command import StringCommand
 from pyinfra.connectors.util import make_unix_command
 from pyinfra.context import ctx_config
 
+import roles
 from roles import Outputs
 from roles.archives.operations import commands as unpacking
 from roles.consumers import operations
@@ -57,7 +60,7 @@ def test_no_ensemble_begins_empty_beside_kafkas_data() -> None:
     """It would know none of its topics."""
     lost = replace(EMPTY, has_kafka=True)
     with pytest.raises(
-        ValueError, match=r"Kafka's on a, b: .* standfastctl restore brings them back"
+        ValueError, match=r"has data on a, b: .* standfastctl restore recovers them"
     ):
         may_bootstrap({"a": lost, "b": lost, "c": EMPTY})
     assert not may_bootstrap({"a": replace(FULL, has_kafka=True), "b": FULL, "c": lost})
@@ -202,7 +205,7 @@ def test_a_host_on_which_nothing_is_gets_everything() -> None:
         assert "/etc/standfast/kafka/.good" in found[-1]
 
 
-@pytest.mark.parametrize(("code", "says"), [(0, "kafka.service is there, and som"), (1, "")])
+@pytest.mark.parametrize(("code", "says"), [(0, "kafka.service exists, and is not"), (1, "")])
 def test_a_unit_made_by_hand_is_kept_where_nobody_could_look_before(
     tmp_path: Path, code: int, says: str
 ) -> None:
@@ -350,3 +353,27 @@ def test_facts_that_are_asked_together_get_their_own_lines() -> None:
 def test_a_fact_that_fails_among_others_is_not_taken_for_an_empty_one() -> None:
     with pytest.raises(subprocess.CalledProcessError):
         outputs("echo a", "false", "echo b; echo c")
+
+
+class Unconnected:
+    """As pyinfra's host outside --limit: a fact logs in, unless a login has finished."""
+
+    name, connected, logins = "outside-the-limit", False, 0
+
+    def connect(self, raise_exceptions):
+        if not self.connected:
+            self.logins += 1
+            time.sleep(0.1)
+            self.connected = True
+
+    def get_fact(self, fact):
+        self.connect(raise_exceptions=True)
+        return fact.__name__
+
+
+def test_two_facts_at_once_share_one_login(monkeypatch):
+    monkeypatch.setattr(roles, "_facts", {})
+    host = Unconnected()
+    with ThreadPoolExecutor(2) as pool:
+        assert list(pool.map(lambda fact: roles.once(host, fact), (int, str))) == ["int", "str"]
+    assert host.logins == 1

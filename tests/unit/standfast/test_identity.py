@@ -16,7 +16,7 @@ from standfastctl.cluster.model import Cluster, Security
 from standfastctl.cluster.security.identities import OWN, SERVERS, Identity, operator
 from standfastctl.connect import authority
 from tests.unit.inventory_base import loaded
-from tests.unit.verify.test_strangers import server
+from tests.unit.verify_base import server
 
 HERE = Identity("a", "a", "test", "", "127.0.0.1")
 

@@ -68,3 +68,23 @@ def test_a_wait_has_a_turn_at_once_and_one_after_its_deadline(
     clock = SimpleNamespace(monotonic=lambda: sum(slept), sleep=slept.append)
     monkeypatch.setattr(supervision, "time", clock)
     assert [sum(slept) for _ in supervision.turns(seconds, every=2)] == times
+
+
+@pytest.mark.parametrize(
+    "between", ["\n", "\r", "\0", "\u2028", "\x1b[1E", "😀" * 12_288], ids=range(6)
+)
+def test_foreign_text_cannot_begin_a_second_journal_line(
+    between: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    supervision.say(f"trade 1{between}<2>alarm disk: made up")
+    said = capsys.readouterr().err
+    assert said.startswith("<6>trade 1") and said.endswith("\n")
+    assert said[:-1].isprintable()
+    assert len(said.encode()) < 48 * 1024  # journald's LineMax
+
+
+def test_a_status_cannot_hold_a_second_notice(monkeypatch: pytest.MonkeyPatch) -> None:
+    sent: list[str] = []
+    monkeypatch.setattr(supervision, "notify", sent.append)
+    Watchdog().progress(lambda: "Zürich\nWATCHDOG=trigger")
+    assert sent == ["WATCHDOG=1\nSTATUS=Zürich\\nWATCHDOG=trigger"]

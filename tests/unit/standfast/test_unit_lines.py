@@ -15,7 +15,7 @@ from standfast.host.gate import voter
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.inventory.load import load
-from tests.unit.cluster.files.test_render import ARTIFACTS, ROOT
+from tests.unit.files_base import ARTIFACTS, ROOT
 
 LINES = [
     shlex.split(line)[1:]
@@ -69,7 +69,7 @@ def test_a_voter_whose_unit_does_not_say_its_number_reads_it(
     line = ["gate", "zookeeper", "--data", str(tmp_path), "--log", "log", "--aside", "aside"]
     line += ["--others", "10.0.0.12:2181"]
     assert __main__.main(line) == 1
-    assert "myid: does not say which voter this is" in capsys.readouterr().err
+    assert "myid: cannot read the voter's id" in capsys.readouterr().err
     (tmp_path / "myid").write_text("3\n")
     assert __main__.main(line) == 0
     assert numbers == [3]

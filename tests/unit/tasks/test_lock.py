@@ -84,7 +84,7 @@ def free() -> bool:
 def test_of_two_rolls_the_second_is_refused_and_told_who_rolls() -> None:
     with Lock(LAB, ["kafka1", "kafka2"], "a roll"):
         who = lock.me().rpartition(",")[0]
-        with pytest.raises(Held, match=r"^a roll by .* is at work, says kafka1") as held:
+        with pytest.raises(Held, match=r"^a roll by .* lock on kafka1") as held:
             Lock(LAB, ["kafka1"], "a roll").keep()
         assert who in str(held.value)
     assert free()
@@ -171,9 +171,9 @@ def test_an_answer_counts_only_if_the_lock_outlasted_the_question(sessions, monk
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("builtins.input", lambda _: sessions.pop().close() or "y")
     with Lock(LAB, ["kafka1", "kafka2"]):
-        assert tasks.agreed("prune", "Remove it?")  # one session is left
+        assert tasks.agreed("prune", "Delete it?")  # one session is left
         with pytest.raises(SystemExit):
-            tasks.agreed("prune", "Remove it?")
+            tasks.agreed("prune", "Delete it?")
 
 
 def test_a_projects_commit_is_not_taken_for_standfasts_and_git_is_optional(tmp_path, monkeypatch):

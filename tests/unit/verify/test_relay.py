@@ -46,8 +46,8 @@ def test_a_backlog_drains_as_long_as_records_are_acknowledged():
     ("topics", "unreached", "found"),
     [
         ({"trades": NEEDED}, {}, []),
-        ({}, {}, ["it may not"]),
-        ({"trades": ["DESCRIBE"]}, {}, ["it may not"]),
+        ({}, {}, ["access denied"]),
+        ({"trades": ["DESCRIBE"]}, {}, ["access denied"]),
         ({"trades": [*NEEDED, "READ"], "other": ["WRITE"]}, {}, ["also READ", "also WRITE"]),
         (None, {"kafka1:9092": "timed out"}, ["timed out"]),
     ],

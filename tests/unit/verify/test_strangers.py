@@ -4,36 +4,22 @@ from __future__ import annotations
 
 import socket
 import ssl
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
+from unittest.mock import MagicMock
 
 import pytest
 
+from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.security.identities import OWN, SERVERS, Identity
 from standfastctl.connect import authority
+from standfastctl.verify import __main__ as verify
 from standfastctl.verify import strangers
 from standfastctl.verify.strangers import SRVR, heard, let_in
+from standfastctl.verify.table import FAILED, PASSED, Result
+from tests.unit import snapshots_base as captured
 from tests.unit.inventory_base import loaded
-
-
-@contextmanager
-def server(context: ssl.SSLContext | None) -> Iterator[str]:
-    """Answers everybody whom its TLS lets in; without TLS everybody."""
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-
-        def serve() -> None:
-            with suppress(OSError):
-                while True:
-                    sock, _ = listener.accept()
-                    with suppress(OSError), sock:
-                        one = context.wrap_socket(sock, server_side=True) if context else sock
-                        one.sendall(one.recv(100))
-
-        threading.Thread(target=serve, daemon=True).start()
-        yield f"127.0.0.1:{listener.getsockname()[1]}"
-        listener.shutdown(socket.SHUT_RDWR)
+from tests.unit.verify_base import lab, server
 
 
 @pytest.fixture
@@ -75,3 +61,22 @@ def test_a_voter_that_waits_for_more_hears_strangers(
     with server(context) as address:
         assert not heard(address, folder / SERVERS)
         assert not heard(address, None)
+
+
+def cause(monkeypatch, outcomes, **changes):
+    seen = replace(snapshot(captured.answers("healthy")), **changes)
+    monkeypatch.setattr(verify.ask, "everything", MagicMock())
+    monkeypatch.setattr(verify, "snapshot", lambda _: seen)
+    return verify.shut_out(lab(), [Result("brokers", "answers", "kafka1", one) for one in outcomes])
+
+
+def test_the_ports_are_named_if_only_a_host_gets_answers(monkeypatch):
+    assert "next: open ports 9092 and 2181" in cause(monkeypatch, [FAILED], by="kafka1")
+    assert not cause(monkeypatch, [FAILED])
+    assert not cause(monkeypatch, [FAILED], by="kafka1", voters={}, brokers={})
+
+
+@pytest.mark.parametrize("outcomes", [[], [PASSED], [FAILED, PASSED]])
+def test_nobody_is_asked_again_unless_every_check_of_the_brokers_failed(monkeypatch, outcomes):
+    assert not cause(monkeypatch, outcomes, by="kafka1")
+    verify.ask.everything.assert_not_called()

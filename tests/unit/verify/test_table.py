@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.verify.outcome import UNASKED, UNSETTABLE, hold, told
+from standfastctl.cluster.observed.seen import TopicsSeen
+from standfastctl.verify.outcome import UNASKED, UNSETTABLE, hold, told, with_settings
 from standfastctl.verify.table import (
     FAILED,
     NOTED,
@@ -142,3 +143,9 @@ def test_notes_that_differ_are_all_shown_and_a_command_stays_on_one_line() -> No
     text = render(notes, MACHINES, 60, plain=True)
     assert "(kafka1): on kafka1" in text and "(kafka2): on kafka2" in text
     assert text.count(command) == 2
+
+
+def test_settings_that_were_not_read_fail_with_the_reason() -> None:
+    with pytest.raises(pytest.fail.Exception, match="no broker says"):
+        with_settings(TopicsSeen(unset="no broker says"))
+    assert with_settings(TopicsSeen()) == TopicsSeen()

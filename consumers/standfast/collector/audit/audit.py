@@ -1,8 +1,7 @@
-"""Hold what a sink keeps against the log, record by record, and print both as ranges, in JSON.
+"""Compare a sink with the log, record by record, and print both as offset ranges, in JSON.
 
-Reads each partition from its first record to the last that is given to a reader, beside the sink's
-rows, in order; memory does not grow with either. `collector.audit.together` puts several hosts'
-answers together.
+Streams each partition up to its last stable offset alongside the sink's rows, in constant memory.
+`standfastctl audit` combines the results of several hosts.
 """
 
 from __future__ import annotations
@@ -98,8 +97,8 @@ def merge(
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast audit`."""
     parser.add_argument("config", type=Path, metavar="collector.toml")
-    parser.add_argument("--topic", help="this one alone")
-    since = f"stored in the log since then (Unix ms; {MARGIN // 1000} s more are read)"
+    parser.add_argument("--topic", help="only this topic")
+    since = f"only records appended since then (Unix ms; {MARGIN // 1000} s more are read)"
     parser.add_argument("--since", type=int, metavar="MS", help=since)
     parser.add_argument("--until", type=int, metavar="MS", help="and until then")
 

@@ -92,7 +92,7 @@ def _bury(keeper: Keeper, letters: Letters) -> None:
 
 def _wait(attempt: int, where: str, error: Exception) -> None:
     if attempt == TRIES - 1:
-        raise Failure(where, f"{error}; run it again, it goes on") from error
+        raise Failure(where, f"{error}; run it again to resume") from error
     time.sleep(PAUSE)  # between two attempts, no more than TRIES of them
 
 
@@ -156,7 +156,7 @@ class Into:
                     return self._store(batch[:half]) + self._store(batch[half:])
                 if isinstance(error, Refused):
                     if not self._sink.takes(batch[0]):
-                        what = f"takes no record at all: {error}; mend it, and run this again"
+                        what = f"rejects every record: {error}; fix it, and run this again"
                         raise Failure("sink", what) from error
                     return [(batch[0], f"refused by the sink: {error}")]
                 _wait(attempt, "sink", error)

@@ -1,12 +1,11 @@
-"""Bring records from the log into a sink: those of the offsets that are named, as JSON, or the
-sink's own dead letters (standfast.collector.audit.revive).
+"""Copy records from the log into a sink: the offsets given as JSON, or the sink's dead letters.
 
     standfast refill collector.toml --offsets '{"trades": {"0": [[17, 17], [2000, 2999]]}}'
     standfast refill collector.toml --dead-letters
 
-Each batch is one transaction, and what the sink holds already is left out: a second run resumes.
-Prints {"stored", "seen", "gone": offsets that the log has no more, "unfit": that no sink takes},
-and with --dead-letters "left": how many there still are.
+Each batch is one transaction, and records already in the sink are skipped: a second run resumes.
+Prints {"stored", "seen", "gone": offsets no longer in the log, "unfit": rejected by the sink},
+and with --dead-letters "left": how many remain.
 """
 
 from __future__ import annotations
@@ -29,11 +28,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     what = parser.add_mutually_exclusive_group(required=True)
     offsets = "by topic and partition, [first, last] each"
     what.add_argument("--offsets", metavar="JSON", help=offsets)
-    what.add_argument("--dead-letters", action="store_true", help="what the sink would not take")
-    conflicts = "where one of the offsets holds another content, keep both records"
+    what.add_argument(
+        "--dead-letters", action="store_true", help="retry the records that the sink rejected"
+    )
+    conflicts = "if the sink has other content at one of the offsets, keep both records"
     parser.add_argument("--conflicts", action="store_true", help=conflicts)
-    parser.add_argument("--topic", default="", help="dead letters of this one alone")
-    rate = "records a second at most (default: as fast as it goes)"
+    parser.add_argument("--topic", default="", help="only this topic's dead letters")
+    rate = "limit, in records per second (default: none)"
     parser.add_argument("--rate", type=float, default=0.0, help=rate)
 
 

@@ -1,7 +1,7 @@
 """Print what a sink holds, as JSON: offsets and sequence numbers as ranges, and counts.
 
 Reads in order and keeps only ranges, so its memory does not grow with the sink. With --canary
-it prints what became of one canary, and nothing else.
+it prints only what arrived of one canary.
 """
 
 from __future__ import annotations
@@ -44,8 +44,10 @@ CANARY = """SELECT partition, "offset", broker, stored_at, consumer, host FROM c
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast tally`."""
     parser.add_argument("config", type=Path, metavar="collector.toml")
-    parser.add_argument("--canary", metavar="TOKEN", help="only what arrived of this canary")
-    parser.add_argument("--json", action="store_true", help="is what it prints in any case")
+    parser.add_argument("--canary", metavar="TOKEN", help="print only what arrived of this canary")
+    parser.add_argument(
+        "--json", action="store_true", help="has no effect: the output is always JSON"
+    )
 
 
 def run(args: argparse.Namespace) -> int:

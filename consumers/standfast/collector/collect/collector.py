@@ -1,7 +1,7 @@
-"""Read topics into a durable sink: nothing lost, and nothing twice.
+"""Store topics in a durable sink, without loss or duplicates.
 
-Poll a batch; store it in one transaction; only then commit its offsets to Kafka. A crash at
-any instant makes a batch be read again, and the sink leaves out what it holds.
+Poll a batch; store it in one transaction; only then commit its offsets to Kafka. After a crash
+the batch is read again, and the sink skips the records that it already has.
 
 Over 300 lines: the order of polling, storing and committing is to be read in one place.
 """
@@ -263,7 +263,10 @@ class Collector:
             say(f"waiting with {len(self.held)} records: {reason}", priority=4)
         if now - self.away_since >= AWAY_SECONDS and self.hourly.now("away", ""):
             since = f"for {now - self.away_since:.0f} s"
-            alarm(f"sink-away-{name}", f"{self.config.instance} stores nothing {since}: {reason}")
+            alarm(
+                f"sink-away-{name}",
+                f"{self.config.instance} cannot store records {since}: {reason}",
+            )
         while not self.stop and self.held and (left := now + pause - time.monotonic()) > 0:
             self.take(self.consumer.consume(100, min(0.2, left)))
             self.positions.commit()
@@ -276,7 +279,10 @@ class Collector:
             self.said.over("waiting")
             say(why)
             if self.hourly.over("away"):
-                over(f"sink-away-{self.config.name}", f"{self.config.instance} stores again")
+                over(
+                    f"sink-away-{self.config.name}",
+                    f"{self.config.instance} is storing records again",
+                )
             self.consumer.resume(self.still.flowing(self.consumer.assignment()))
 
     # --- what the group says ---
@@ -320,7 +326,7 @@ class Collector:
         counts = self.keeper.counts.items()
         said = ", ".join(f"{number} {what}" for what, number in counts if number)
         waiting = "waiting for the sink; " if self.away_since else ""
-        still = f"; {len(self.still)} partitions stand still" if self.still else ""
+        still = f"; {len(self.still)} partitions are stuck" if self.still else ""
         return f"{waiting}{said or 'nothing yet'}; lag {lag}{still}"
 
 

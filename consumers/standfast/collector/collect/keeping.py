@@ -48,7 +48,9 @@ class Keeper:
                 if len(good) > 1:
                     raise
                 if not self.sink.takes(good[0]):
-                    what = f"{self.sink.name} takes no record, not even what it holds already"
+                    what = (
+                        f"{self.sink.name} rejects every record, even those that it already holds"
+                    )
                     raise Unavailable(f"{what}: {refusal}") from refusal
                 dead.append((good[0], f"refused by the sink: {refusal}"))
         if dead:
@@ -89,11 +91,11 @@ class Keeper:
         """Add to the counts, and raise an alarm for each conflict and clash."""
         self.counts.update(new=written.new, seen=written.seen, repeats=written.repeats)
         for record in written.conflicts:
-            self._conflict(record, "came with another content than is stored: both are kept")
+            self._conflict(record, "arrived with other content than is stored: both are kept")
         for record in written.clashes:
             number = f"{record.feed} number {record.sequence}"
             self._conflict(
-                record, f"is {number}, which is stored with another content: both are kept"
+                record, f"is {number}, which is stored with other content: both are kept"
             )
 
     def _conflict(self, record: Record, what: str) -> None:

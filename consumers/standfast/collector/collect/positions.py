@@ -44,7 +44,7 @@ class Positions:
         try:
             found = self._consumer.committed(partitions, timeout=COMMITTED_SECONDS)
         except KafkaException as error:
-            say(f"not known where the group stands: {error.args[0].str()}", priority=4)
+            say(f"cannot read the group's committed offsets: {error.args[0].str()}", priority=4)
             return
         self._reads.update({(p.topic, p.partition): p.offset for p in found if p.offset >= 0})
 
@@ -75,7 +75,7 @@ class Positions:
         except KafkaException as error:
             # Not lost: the records are in the sink, and are left out when they come again.
             self._wait_until = time.monotonic() + RETRY_SECONDS
-            say(f"positions not committed: {error.args[0].str()}", priority=4)
+            say(f"offsets not committed: {error.args[0].str()}", priority=4)
 
     def committed(self, error: KafkaError | None, partitions: list[TopicPartition]) -> None:
         """Take Kafka's answer to a commit."""
@@ -171,6 +171,6 @@ def moved(record: Record, how: str, expected: int) -> str:
     place = f"{record.topic}/{record.partition}"
     if how == JUMP:
         gone = f"offsets {expected} to {record.offset - 1} were deleted before they were read"
-        return f"{place}: {gone}: retention was faster"
-    again = f"reading began again at offset {record.offset}, {expected} was next"
-    return f"{place}: {again}: its log lost its end, or somebody set the group's positions back"
+        return f"{place}: {gone}: the collector fell behind the retention"
+    again = f"reading resumed at offset {record.offset} instead of {expected}"
+    return f"{place}: {again}: the log was truncated, or the group's offsets were reset"

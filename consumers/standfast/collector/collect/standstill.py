@@ -35,7 +35,7 @@ class Standstill:
         """Ask again, at once, for the record at `offset`: it is damaged at its leader."""
         self._positions.go_back(place, offset)
         self._causes[place] = f"damaged-{place[0]}"
-        self._tell(place, f"is damaged at its leader: {what}")
+        self._tell(place, f"is corrupt on its leader: {what}")
 
     def unkept(self, refused: NotSent) -> None:
         """Pause the partitions of records that can be neither stored nor dead letters."""
@@ -43,7 +43,7 @@ class Standstill:
             self._consumer.pause(partitions([place]))
             self._positions.go_back(place, first)
             self._paused[place] = time.monotonic() + AGAIN_SECONDS
-            what = f"stands still at offset {first}, the others go on: {refused}"
+            what = f"is stuck at offset {first}; the other partitions continue: {refused}"
             if place in self._causes:
                 self._tell(place, what)
             else:  # it may be the brokers' trouble of a moment
@@ -71,7 +71,7 @@ class Standstill:
             for place in {r.place for r in records} & set(self._causes):
                 cause = self._causes.pop(place)
                 if self._hourly.over(str(place)):
-                    over(cause, f"{place[0]}/{place[1]} goes on")
+                    over(cause, f"{place[0]}/{place[1]} is no longer stuck")
 
     def forget(self, places: Iterable[Place]) -> None:
         """Forget these partitions: another member has them."""

@@ -49,9 +49,9 @@ class Strangers:
         if strangers:
             what = f"{', '.join(strangers)} is in the group {self._group}"
             if self._hourly.now(cause, what):
-                alarm(cause, f"{what}: what it reads is not stored")
+                alarm(cause, f"{what}: the records that it reads are not stored")
         elif self._hourly.over(cause):
-            over(cause, f"the group {self._group} has its own members alone")
+            over(cause, f"the group {self._group} has no foreign member any more")
 
 
 def members(bootstrap: Sequence[str], group: str) -> list[tuple[str, str]]:

@@ -119,7 +119,7 @@ class TopicIds:
         self._ids[topic] = found
         self._answered[topic] = self._asked_at
         if before is not None and before != found:
-            what = f"topic {topic} was made anew: its id was {before} and is {found}"
+            what = f"topic {topic} was deleted and recreated: its id was {before} and is {found}"
             alarm(f"anew-{topic}", what)
             self._changed[topic] = found
 

@@ -1,6 +1,6 @@
-"""Try a collector's sink once, as the collector would use it from this host. Stores no record.
+"""Test a collector's sink from this host, with the collector's settings. Stores no record.
 
-Where the sink has no tables yet, they are made.
+Creates the sink's tables if they do not exist.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""What a cluster's brokers and voters say, as JSON: everything at once, each question in time.
+"""Query a cluster's brokers and voters in parallel, each with a timeout, and print JSON.
 
-`fab status`, `plan` and `roll` ask with this from the controller; where that reaches the hosts by
-SSH alone, `standfast ask` prints the same on one of them. What is asked, and of whom:
+`standfastctl status`, `plan` and `roll` run these queries on the control node; if that reaches the
+hosts only by SSH, they run `standfast ask` on one of them. The request:
 
     {"parts": ["voters", "registry", "brokers", "topics", "groups", "overrides"],
      "voters": {"kafka1": "198.18.0.11:2181"}, "brokers": {"kafka1": "198.18.0.11:9092"},
@@ -10,8 +10,8 @@ SSH alone, `standfast ask` prints the same on one of them. What is asked, and of
 With "metadata": "kraft" the voters are controllers, each as "ID@HOST:PORT". During a migration
 "beside" is such a request for the other quorum's voters, and its answer has the same key.
 
-Each answer is what was seen (cluster/observed/snapshot.py says of which shape), or {"complaint":
-why not}. A complaint that begins with UNSEEN says only that the wait ended too early to tell.
+Each result is the data (its shape is in cluster/observed/snapshot.py), or {"complaint": the error}.
+A complaint that begins with "not seen" means only that the wait ended too early to tell.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ UNSEEN = "not seen"
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast ask`."""
-    parser.add_argument("request", type=json.loads, help="what to ask, as JSON")
+    parser.add_argument("request", type=json.loads, help="the query, as JSON")
     parser.add_argument("--seconds", type=float, default=deadlines.LONGEST, help="at most")
 
 
@@ -112,14 +112,14 @@ def servers(
         def asked(names: list[str]) -> Answer:
             return registry([of["voters"][n] for n in names], metadata, [*of["voters"].values()])
 
-        nobody = f"no {quorum.TITLE} voter serves: there is no quorum, or none is in reach"
+        nobody = f"no {quorum.TITLE} voter is serving: there is no quorum, or none is reachable"
         return of_cluster(voters, quorum.informed, nobody, asked)
 
     def of_kafka(question: Callable[[list[str], Deadline], Answer]) -> Answer:
         def asked(names: list[str]) -> Answer:
             return question([of["brokers"][name] for name in names], deadline)
 
-        return of_cluster(brokers, _knows, "no broker answers", asked)
+        return of_cluster(brokers, _knows, "no broker is reachable", asked)
 
     def of_broker(name: str) -> Answer:
         answer = answered(brokers[name], deadline)
@@ -216,7 +216,7 @@ def voter(kind: Voters, address: str, seconds: float) -> Answer:
     try:
         return kind.voter(address, seconds)
     except OSError as error:
-        return complaint(f"{address} does not answer ({error.strerror or error})")
+        return complaint(f"{address} is unreachable ({error.strerror or error})")
 
 
 def registry(

@@ -39,7 +39,7 @@ def broker(address: str, seconds: float = deadlines.CONNECT) -> Answer:
         known = questions.kafka_metadata(address, seconds).brokers
         return {"brokers": {str(n): at for n, at in known.items()}}
     except OSError as error:
-        return complaint(f"{address} does not answer ({error})")
+        return complaint(f"{address} is unreachable ({error})")
 
 
 def topics(bootstrap: Sequence[str], until: Until = None) -> Answer:
@@ -54,7 +54,7 @@ def topics(bootstrap: Sequence[str], until: Until = None) -> Answer:
     try:
         metadata = admin.list_topics(timeout=left(until))
     except KafkaException as error:
-        return complaint(f"no broker says ({words(error)})")
+        return complaint(f"no broker reported it ({words(error)})")
     found, answered = metadata.topics, metadata.brokers.get(metadata.orig_broker_id)
     brokers = [f"{answered.host}:{answered.port}"] if answered else bootstrap
     try:
@@ -64,7 +64,7 @@ def topics(bootstrap: Sequence[str], until: Until = None) -> Answer:
         limited = quotas.there(brokers, left(until)) if secured else []
         known = passwords.there(brokers, left(until)) if secured else []
     except (KafkaException, OSError) as error:
-        settings, unset = {}, f"no broker says ({words(error)})"
+        settings, unset = {}, f"no broker reported it ({words(error)})"
         allowed, limited, known = [], [], []
     return {
         "unset": unset,
@@ -118,7 +118,7 @@ def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> 
         answers = admin.describe_configs([resource], request_timeout=left(until))
         entries = answers[resource].result(left(until) + 1).values()
     except (KafkaException, TimeoutError) as error:
-        return complaint(f"broker {broker_id} does not say ({words(error)})")
+        return complaint(f"broker {broker_id} did not report it ({words(error)})")
     own = ConfigSource.DYNAMIC_BROKER_CONFIG.value
     return {"settings": {e.name: str(e.value) for e in entries if int(e.source) == own}}
 
@@ -191,7 +191,7 @@ def _ends(names: list[str], bootstrap: Sequence[str], until: Until) -> Answer:
             except KafkaException:  # this partition has no leader: the topics' look says so
                 continue
     except (KafkaException, TimeoutError) as error:
-        return complaint(f"no broker says ({words(error)})")
+        return complaint(f"no broker reported it ({words(error)})")
     return {"ends": ends}
 
 
@@ -211,7 +211,7 @@ def _group(
         answers = client.committed(places, timeout=left(until)) if places else []
         wrong = next((p.error for p in answers if p.error is not None), None)
         if wrong is not None:
-            return complaint(f"its positions cannot be read ({wrong.str()})")
+            return complaint(f"its committed offsets cannot be read ({wrong.str()})")
         committed: dict[str, dict[str, int]] = {topic: {} for topic in reads}
         behind = []
         for place in answers:
@@ -234,7 +234,7 @@ def _group(
         waiting = min(stored) / 1000 if stored else None
         return {"committed": committed, "waiting": waiting, "held": held}
     except KafkaException as error:
-        return complaint(f"its coordinator does not say ({words(error)})")
+        return complaint(f"its coordinator did not respond ({words(error)})")
     finally:
         client.close()
 

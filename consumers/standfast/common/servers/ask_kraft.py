@@ -34,14 +34,14 @@ def trouble(node: int, own: QuorumState, states: Collection[QuorumState]) -> str
     if own.is_leader:
         replaced = any(other.is_leader and other.epoch > own.epoch for other in states)
         if replaced:
-            return "leads an epoch that is over"
+            return "is the leader of an old epoch"
         return "" if own.high_watermark >= 0 else "leads, but no majority follows it yet"
     if own.leader is None:
         return "knows no active controller"
     same = (own.leader, own.epoch)
     leader = next((s for s in states if s.is_leader and (s.leader, s.epoch) == same), None)
     if leader is None or trouble(own.leader, leader, states):
-        return f"follows controller {own.leader}, which is not active or not in reach"
+        return f"follows controller {own.leader}, which is inactive or unreachable"
     if node not in leader.voters:
         return "is not among the active controller's voters"
     behind = leader.caught_up_ago.get(node, math.inf)
@@ -66,7 +66,7 @@ def lacking(address: str, others: Sequence[str], timeout: float) -> str:
     own = describe(address, timeout)
     leader = {at: at for at in others if _node(at) == own.leader}
     why = trouble(_node(address), own, questions.each(describe, leader, timeout).values())
-    return why and f"it answers, but {why}"
+    return why and f"it responds, but {why}"
 
 
 def modes(voters: Mapping[str, str], timeout: float) -> dict[str, str]:

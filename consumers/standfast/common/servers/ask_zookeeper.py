@@ -24,7 +24,7 @@ def joined(address: str, timeout: float) -> bool:
 
 def lacking(address: str, others: Sequence[str], timeout: float) -> str:
     """A voter serves only as part of a quorum, so its own word is enough."""
-    return "" if joined(address, timeout) else "it answers, but has neither a leader nor is one"
+    return "" if joined(address, timeout) else "it responds, but is neither leader nor follower"
 
 
 def modes(voters: Mapping[str, str], timeout: float) -> dict[str, str]:
@@ -74,7 +74,7 @@ def nodes(addresses: Sequence[str], timeout: float) -> dict[str, Any]:
     except NoNodeError:
         return found
     except (KazooException, KazooTimeoutError, ValueError) as error:
-        raise OSError(f"ZooKeeper cannot be asked: {str(error) or type(error).__name__}") from error
+        raise OSError(f"cannot query ZooKeeper: {str(error) or type(error).__name__}") from error
     finally:
         client.stop()
         client.close()

@@ -69,7 +69,7 @@ def zookeeper_mode(address: str, timeout: float) -> str:
         return ""
     seen = text.strip().splitlines()
     # "srvr is not executed because it is not in the whitelist" comes this way too.
-    raise ConnectionError(f"an answer to srvr that makes no sense: {(seen or ['nothing'])[0]!r}")
+    raise ConnectionError(f"an invalid response to srvr: {(seen or ['nothing'])[0]!r}")
 
 
 def zookeeper_members(address: str, timeout: float) -> frozenset[int]:
@@ -151,7 +151,7 @@ def any_answer(brokers: Sequence[str], request: Request, seconds: float) -> Answ
         try:
             return Answer(kafka_answer(broker, request, share))
         except OSError as error:
-            why = f"{broker} does not answer ({error})"
+            why = f"{broker} is unreachable ({error})"
     raise ConnectionError(why)
 
 

@@ -56,7 +56,7 @@ def begin(brokers: Sequence[str], wanted: Mapping[Place, Sequence[int] | None]) 
             number, error, why = read.number("i"), read.number("h"), read.compact_text()
             read.skip(1)
             if error and not (error == DONE_ALREADY and wanted[topic, number] is None):
-                raise OSError(f"Kafka does not move {topic} {number}: {why or f'error {error}'}")
+                raise OSError(f"Kafka refused to move {topic} {number}: {why or f'error {error}'}")
         read.skip(1)
 
 
@@ -101,7 +101,7 @@ def _controller(brokers: Sequence[str], request: requests.Request) -> Answer:
         try:
             found = questions.kafka_metadata(broker, SECONDS)
         except OSError as error:
-            why = f"{broker} does not answer ({error})"
+            why = f"{broker} is unreachable ({error})"
             continue
         if found.controller in found.brokers:
             at = found.brokers[found.controller]
@@ -109,7 +109,7 @@ def _controller(brokers: Sequence[str], request: requests.Request) -> Answer:
             read.skip(1 + 4)
             complain(read.number("h"), read.compact_text())
             return read
-        why = "the brokers have no controller just now"
+        why = "there is no active controller"
     raise ConnectionError(why)
 
 

@@ -1,8 +1,7 @@
-"""Wait until this host's broker or voter serves.
+"""Wait until this host's broker or voter is serving.
 
-A voter serves when it leads or follows in a quorum; a broker when it answers and is registered, as
-its own answer to a Metadata request says. Exits with 0 then, or with 1 and a sentence that says
-what was waited for, and what was seen last.
+A voter is serving when it leads or follows in a quorum; a broker when its own Metadata response
+lists it as registered. Exits with 0 then, or with 1 and the last state seen after a timeout.
 """
 
 from __future__ import annotations
@@ -74,8 +73,8 @@ def wait_until(look: Callable[[float], str], server: Server, deadline: float) ->
             return
     raise Failure(
         f"{server.kind} on {server.address}",
-        f"waited {deadline:g} s for it to serve, last seen: {lacks}; "
-        f"look at: journalctl -u {server.unit}",
+        f"timed out after {deadline:g} s waiting for it to serve: {lacks}; check journalctl -u "
+        f"{server.unit}",
     )
 
 
@@ -99,7 +98,7 @@ def lacking(server: Server, all_brokers: bool, timeout: float) -> str:
         try:
             questions.kafka_metadata(peer, timeout)
         except OSError as error:
-            return f"{peer} is registered, but does not answer: {error}"
+            return f"{peer} is registered, but unreachable: {error}"
     return ""
 
 
@@ -108,9 +107,9 @@ def behind(broker: Server, timeout: float) -> str:
     partitions, me = questions.kafka_partitions(broker.address, timeout), broker.broker_id
     led = {name: p for name, p in sorted(partitions.items()) if p.leader >= 0}
     late = [name for name, p in led.items() if me in p.replicas and me not in p.isr]
-    return f"broker {me} is not in sync with {some(late, 3)}" if late else ""
+    return f"broker {me} is out of sync for {some(late, 3)}" if late else ""
 
 
 def _listed(known: questions.Metadata) -> str:
     brokers = ", ".join(f"{number} ({at})" for number, at in sorted(known.brokers.items()))
-    return f"registered are {brokers or 'none'}"
+    return f"registered brokers: {brokers or 'none'}"

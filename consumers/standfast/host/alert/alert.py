@@ -1,9 +1,8 @@
-"""Hand each alarm of this host on, and its end: to a command, or a webhook.
+"""Deliver each alarm of this host, and its resolution, to a command or a webhook.
 
-The service follows the journal; host.alert.decide decides what is due. Each message gets its
-own process, so one that hangs holds up nothing. A file notes what was read and handed on, so a
-restart loses or repeats no alarm. Delivery is at least once: a power cut between handing an alarm
-on and noting that repeats the alarm.
+The service follows the journal. Each message gets its own process, so one that hangs blocks
+nothing. A file records what was read and delivered, so a restart loses or repeats no alarm.
+Delivery is at least once: a power cut between delivering an alarm and recording that repeats it.
 
 The command gets one line as its last argument (cluster, host, cause, sentence), the line's parts in
 its environment (STANDFAST_CLUSTER, _HOST, _CAUSE, _STATE, _SENTENCE, _AT, _MORE), and the webhook's
@@ -143,7 +142,7 @@ class Alert:
 
     def _lost(self, journal: Journal) -> None:
         why = journal.close()
-        say(f"alert: journalctl ended: {why}; started again in {AGAIN:.0f} s", 4)
+        say(f"alert: journalctl exited: {why}; restarting it in {AGAIN:.0f} s", 4)
         if self.book.cursor and not journal.answered:
             # The cursor is of another journal, or the journal is gone: resume by time instead.
             self.book = replace(self.book, cursor="")
@@ -167,7 +166,7 @@ class Alert:
         if not self._tries:
             self._undelivered("alarms are delivered again", ended=True)
         self._save()
-        say(f"alert: {message.cause} was handed on, {now - message.at:.1f} s after its line")
+        say(f"alert: {message.cause} was delivered, {now - message.at:.1f} s after it was raised")
 
     def _begin(self) -> None:
         """Begin with the message that is due."""
@@ -189,8 +188,8 @@ class Alert:
         wait = decide.retry(tries)
         self._not_before[message.cause] = time.time() + wait
         if self._saying.now(message.cause, error):
-            what = f"alert: {message.cause} could not be handed on: {error}"
-            say(f"{what}; tried again in {wait:.0f} s, and on", 3)
+            what = f"alert: {message.cause} could not be delivered: {error}"
+            say(f"{what}; retrying in {wait:.0f} s", 3)
         if tries >= UNDELIVERED:
             self._undelivered(f"{message.cause} was not delivered: journalctl -u standfast-alert")
 
@@ -220,8 +219,8 @@ class Alert:
 
     def _status(self) -> str:
         waiting = sum(known.waits() for known in self.book.causes.values())
-        nobody = "" if self._tells else "; nobody is to be told (the inventory's alert:)"
-        return f"{len(self.book.causes)} causes known, {waiting} to be handed on{nobody}"
+        nobody = "" if self._tells else "; no receiver is configured (the inventory's alert:)"
+        return f"{len(self.book.causes)} causes known, {waiting} to be delivered{nobody}"
 
     def _read(self) -> Book:
         try:
@@ -229,8 +228,8 @@ class Alert:
         except FileNotFoundError:
             return Book(since=time.time())
         except (OSError, UserError, ValueError, KeyError, TypeError, AttributeError) as error:
-            what = f"alert: {self._path} is not whole ({error})"
-            say(f"{what}: alarms of the last hour are handed on again", 4)
+            what = f"alert: {self._path} is damaged ({error})"
+            say(f"{what}: the alarms of the last hour are delivered again", 4)
             return Book(since=time.time() - HOUR)
 
     def _save(self) -> None:
@@ -240,4 +239,4 @@ class Alert:
         except OSError as error:  # a full disk must not keep an alarm from being handed on
             if self._saying.now("state.json", str(error.strerror)):
                 what = f"alert: {self._path}: {error.strerror}"
-                say(f"{what}: after a restart alarms would come again", 3)
+                say(f"{what}: alarms may be repeated after a restart", 3)

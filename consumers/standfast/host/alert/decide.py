@@ -171,7 +171,7 @@ class Book:
         known = self.causes[key]
         if known.over:
             return Message(key, known.sentence, known.at, 0, over=True)
-        often = "; it comes and goes" if known.flaps(now) else ""
+        often = "; it is flapping" if known.flaps(now) else ""
         return Message(key, known.sentence + often, known.at, known.waiting - 1)
 
     def done(self, message: Message, now: float) -> Book:

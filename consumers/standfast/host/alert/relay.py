@@ -20,7 +20,7 @@ STALE = 5.0  # seconds without a new file after which the relay is not up
 STEADY = 10.0  # seconds of uptime that a relay in a crash loop does not reach
 DOWN = 30.0  # seconds without a steady relay: a restart takes less
 RECOVERED = {
-    "relay-down": "the relay runs again",
+    "relay-down": "the relay is running again",
     "relay-certificate": f"the relay's certificate is valid for more than {EXPIRES} days",
     "spool-age-": f"no record has waited for more than {OLD:.0f} s",
     "spool-full-": f"the spool is less than {FULL:.0%} full",
@@ -41,7 +41,7 @@ def spools(samples: Sequence[Sample]) -> dict[str, dict[str, float]]:
 def faults(samples: Sequence[Sample], now: float) -> Iterator[tuple[str, str]]:
     """Yield the cause and sentence of each alarm in a running relay's metrics."""
     for topic, of in spools(samples).items():
-        waiting = f"{of['waiting_records']:,.0f} records wait in the spool"
+        waiting = f"{of['waiting_records']:,.0f} records are waiting in the spool"
         if of["oldest_seconds"] > OLD:
             yield f"spool-age-{topic}", f"{waiting}, the oldest for {of['oldest_seconds']:.0f} s"
         if (fill := of["used_bytes"] / of["limit_bytes"]) >= FULL:
@@ -54,7 +54,7 @@ def faults(samples: Sequence[Sample], now: float) -> Iterator[tuple[str, str]]:
         certificate = one.name == f"{PREFIX}certificate_expiry_timestamp_seconds"
         if certificate and one.value - now < EXPIRES * 86_400:
             day = time.strftime("%F", time.gmtime(one.value))
-            yield "relay-certificate", f"the relay's certificate is valid only until {day}"
+            yield "relay-certificate", f"the relay's certificate expires on {day}"
 
 
 class RelayWatch:

@@ -86,7 +86,7 @@ class Attempt:
         self._said.close()
         if code == 0:
             return ""
-        why = f"exit {code}" if code is not None else f"not done within {ANSWER:.0f} s"
+        why = f"exit {code}" if code is not None else f"timed out after {ANSWER:.0f} s"
         return f"{why}: {said.splitlines()[-1]}" if said else why
 
 

@@ -1,13 +1,13 @@
-"""A quorum narrowed to the voters that are left, on one of their machines.
+"""Narrow the quorum to the surviving voters, or restore it, on one of their machines.
 
-  standfast ensemble look                what this voter is, holds and runs with, as JSON
-  standfast ensemble narrow --record …   copy its data, and run with the record's voters alone
-  standfast ensemble leave-out           let its voter not start, until it is brought back
-  standfast ensemble wipe                put its data aside: it starts empty, gets its leader's
+  standfast ensemble look                print this voter's id, data and configuration, as JSON
+  standfast ensemble narrow --record …   back up its data, and run with only the record's voters
+  standfast ensemble leave-out           block its voter from starting until it rejoins
+  standfast ensemble wipe                put its data aside: it starts empty, syncs from the leader
   standfast ensemble whole               run with the inventory's voters again from its next start
 
-Root runs it, for `fab last-stand` and `fab rejoin`. With KRaft, --service kafka-controller comes
-first.
+`standfastctl last-stand` and `standfastctl rejoin` run it as root. With KRaft,
+--service kafka-controller comes first.
 """
 
 from __future__ import annotations
@@ -51,18 +51,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     kinds = parser.add_subparsers(
         dest="what", required=True, metavar="look|narrow|leave-out|wipe|whole"
     )
-    look = kinds.add_parser("look", help="print what this voter holds and runs with")
-    after = "name the changes that it holds after this transaction"
+    look = kinds.add_parser("look", help="print this voter's data and configuration")
+    after = "list the changes that it holds after this transaction"
     look.add_argument("--after", type=int, metavar="ZXID", help=after)
     at = "print the checksum of this transaction"
     look.add_argument("--at", type=int, metavar="ZXID", help=at)
-    others = "ask these addresses whether anybody is there"
+    others = "check whether these addresses respond"
     look.add_argument("--others", default="", metavar="HOST:PORT,…", help=others)
-    narrow = kinds.add_parser("narrow", help="run with some of the voters alone")
+    narrow = kinds.add_parser("narrow", help="run with a subset of the voters")
     narrow.add_argument("--record", required=True, metavar="JSON")
-    kinds.add_parser("leave-out", help="let its voter not start, until it is brought back")
+    kinds.add_parser("leave-out", help="block its voter from starting until it rejoins")
     wipe_ = kinds.add_parser("wipe", help="put its data aside")
-    begin = "let it vote though it is empty: its only partner has the tree, and cannot elect alone"
+    begin = (
+        "let it vote although it is empty: its only peer has the data, and cannot elect a leader "
+        "alone"
+    )
     wipe_.add_argument("--vote", action="store_true", help=begin)
     wipe_.add_argument("--cluster-id", default="", metavar="ID", help="format it for this cluster")
     kinds.add_parser("whole", help="run with all voters again, from the next start on")
@@ -128,7 +131,7 @@ def narrow(places: Places, record: Record) -> None:
     if there is None or there.since != record.since:
         _systemctl("stop", unit)
         copy = _copy(places.home, voter.folders)
-        _say(f"ensemble: its data were copied to {copy or 'nowhere: there are none'}")
+        _say(f"ensemble: its data were backed up to {copy or 'nowhere: there are none'}")
         voter.begin(record)
     properties = places.narrowed / voter.file
     textfile.write(properties, _narrowed(voter, record))
@@ -170,7 +173,7 @@ def wipe(places: Places, vote: bool = False, cluster: str = "") -> Path | None:
     if moved:
         os.sync()
         where = " and ".join(map(str, moved))
-        _say(f"ensemble: its data were moved to {where}; it gets its leader's")
+        _say(f"ensemble: its data were moved to {where}; it will sync from the leader")
     return moved[0].parent if moved else None
 
 
@@ -182,7 +185,7 @@ def whole(places: Places) -> None:
         path.unlink(missing_ok=True)
     _systemctl("daemon-reload")
     if there:
-        _say(f"over ensemble: {voter.title} is the inventory's again", crit=True)
+        _say(f"over ensemble: {voter.title} has the inventory's voters again", crit=True)
 
 
 def _copy(home: Path, folders: Sequence[Path]) -> Path | None:
@@ -212,4 +215,4 @@ def _systemctl(*words: str) -> None:
     except subprocess.CalledProcessError as error:
         raise Failure("systemctl", f"{' '.join(words)}: {error.stderr.strip()}") from error
     except subprocess.TimeoutExpired:
-        raise Failure("systemctl", f"{' '.join(words)}: not done in {STOPPED:.0f} s") from None
+        raise Failure("systemctl", f"{' '.join(words)}: timed out after {STOPPED:.0f} s") from None

@@ -59,8 +59,8 @@ def run(args: argparse.Namespace) -> int:
     try:
         seen = _asked(ask, time.monotonic() + args.deadline)
         if isinstance(seen, str):
-            unknown = f"{quorum.title} does not say which copies are in sync ({seen})"
-            say(f"gate: {unknown}: no start yet", 4)
+            unknown = f"{quorum.title} did not report which replicas are in sync ({seen})"
+            say(f"gate: {unknown}: not starting yet", 4)
             return 1
         older.adopt_clone(args.data, args.broker_id, seen)
         if not (why := refusal(args.data, args.broker_id, seen)):
@@ -81,7 +81,7 @@ def run(args: argparse.Namespace) -> int:
             if address and (done := quorum.make_room(args.broker_id, address, not faults)):
                 say(f"gate: {done}")
     except Unknown as error:
-        say(f"gate: {quorum.title} stopped answering ({error}): the next start tries again", 4)
+        say(f"gate: {quorum.title} stopped responding ({error}): retrying at the next start", 4)
         return 1
     except OSError as error:  # a folder that cannot be read
         why = f"{error.filename or args.data}: {error.strerror}"
@@ -91,10 +91,12 @@ def run(args: argparse.Namespace) -> int:
     if why:
         held.tell(home, "gate-kafka", f"{me} must not start: {why}")
         return 1
-    held.over(home, "gate-kafka", f"{me} starts: no damaged copy of it can lead")
+    held.over(
+        home, "gate-kafka", f"{me} is starting: none of its damaged replicas can become leader"
+    )
     if everything:
         args.whole.unlink()
-        say(f"gate: every segment was read, {len(faults)} copies were damaged", 5)
+        say(f"gate: every segment was read; {len(faults)} replicas were damaged", 5)
     return 0
 
 
@@ -153,7 +155,7 @@ def _cleared(
             time.sleep(EVERY)
         again = _asked(ask, max(deadline, time.monotonic() + EVERY))
         if isinstance(again, str):  # what was seen before is no ground for a start
-            return f"{quorum.title} does not say any more which copies are in sync ({again})"
+            return f"{quorum.title} no longer reports which replicas are in sync ({again})"
         seen = again
     if me in seen.told and len(seen.told) > 1:
         time.sleep(LINGERS)
@@ -184,14 +186,14 @@ def _answering(brokers: Mapping[int, str]) -> frozenset[int]:
 
 def _cut(quorum: Quorum, me: int, name: str, state: registered.State, to: Collection[int]) -> bool:
     """Cut the in-sync set down to `to`; return whether that worked. Logs the old set first."""
-    say(f"gate: {name}: in sync are {_numbers(state.isr)}; from now on {_numbers(to)}", 4)
+    say(f"gate: {name}: changing the ISR from {_numbers(state.isr)} to {_numbers(to)}", 4)
     try:
         done = quorum.cut(me, name, state, to)
     except Unknown as error:
-        say(f"gate: {name}: {quorum.title} did not take that: {error}", 4)
+        say(f"gate: {name}: {quorum.title} rejected the change: {error}", 4)
         return False
     if not done:
-        say(f"gate: {name}: somebody changed it first, or is back: looks again", 4)
+        say(f"gate: {name}: its state changed meanwhile: checking again", 4)
     return done
 
 
@@ -200,7 +202,7 @@ def _tell(quorum: Quorum, me: int, faults: Collection[str]) -> None:
     try:
         quorum.tell(me, faults)
     except Unknown as error:
-        say(f"gate: cannot tell the others what is damaged: {error}", 4)
+        say(f"gate: cannot report the damage to the other brokers: {error}", 4)
 
 
 def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> str:
@@ -212,11 +214,11 @@ def _mended(data: Data, args: argparse.Namespace, faults: Collection[Fault]) -> 
         except OSError as error:
             errors.append(f"{fault}: it cannot be put aside: {error}")
     try:
-        done += [f"{name} is written anew" for name in small_files.repair(data.folder)]
+        done += [f"{name} was rewritten" for name in small_files.repair(data.folder)]
     except OSError as error:
         errors.append(f"{error.filename}: it cannot be repaired: {error.strerror}")
     if done:
-        alarm("mended-kafka", f"broker {args.broker_id} had damaged copies: {_some(done)}")
+        alarm("mended-kafka", f"broker {args.broker_id} had damaged replicas: {_some(done)}")
     return _some(errors)
 
 
@@ -239,8 +241,8 @@ def _salvaged(
             break
     if waits and found.unasked and not _answering(seen.brokers):
         return (
-            "the quorum has gone back in time, and this disk has not; start the other brokers. If "
-            "all are held so: stop the voters, move their data away, standfastctl restore none"
+            "the quorum's metadata is older than this disk's; start the other brokers. If the "
+            "gate holds them all: stop the voters, move their data away, standfastctl restore none"
         )
     discards.keep(data, args.broker_id, seen, found)
     return ""
@@ -260,13 +262,13 @@ def _refusal(steps: Mapping[str, Step | set[int]], faults: Mapping[str, Fault]) 
     last = [str(faults[name]) for name, what in steps.items() if what is Step.HELD]
     if last:
         return (
-            f"{len(last)} of its copies are damaged, and each is the last one in sync: "
+            f"{len(last)} of its replicas are damaged, and each is the last one in sync: "
             f"{_some(last)}; next: standfastctl rescue"
         )
     left = [str(fault) for name, fault in faults.items() if steps.get(name) is not Step.START]
     return (
-        f"{len(left)} of its copies are damaged, and nobody took over who is in sync: "
-        f"{_some(left)}; look at the other brokers first: standfastctl status"
+        f"{len(left)} of its replicas are damaged, and no in-sync broker has taken over: "
+        f"{_some(left)}; check the other brokers first: standfastctl status"
     )
 
 

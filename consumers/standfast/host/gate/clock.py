@@ -37,7 +37,7 @@ def wrong(now: float, known: Sequence[float], outage: float) -> str:
     if now < last:
         return f"the clock says {_shown(now)}, and it was {_shown(last)} before"
     days = (now - last) / DAY
-    return f"the clock says {_shown(now)}, {days:.0f} days after this broker ran last"
+    return f"the clock says {_shown(now)}, {days:.0f} days after this broker last ran"
 
 
 def holds(args: argparse.Namespace) -> bool:
@@ -46,14 +46,17 @@ def holds(args: argparse.Namespace) -> bool:
     saying = Sparing(args.deadline)
     while why := wrong(time.time(), _known(args.data, home), max(1.0, args.outage) * DAY):
         if time.monotonic() >= deadline:
-            must = f"broker {args.broker_id} must not start: {why}; retention would delete by it"
-            set_it = "set it (timedatectl, or chronyc makestep)"
+            must = (
+                f"broker {args.broker_id} must not start: {why}; retention would delete records "
+                "too early"
+            )
+            set_it = "set the clock (timedatectl, or chronyc makestep)"
             held.tell(
                 home, "gate-clock", f"{must}; {set_it}, or if it is right: touch {home / WORD}"
             )
             return True
         if saying.now("clock", "wrong"):
-            say(f"gate: {why}: waits until it is set", 4)
+            say(f"gate: {why}: waiting until it is set", 4)
         time.sleep(EVERY)
     held.over(home, "gate-clock", "the clock is right")
     return False

@@ -46,7 +46,9 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
     if identity is None or identity.node != args.id:
         return _unformatted(data, identity)
     log = metadata_log.of_voter(data)
-    fault = log.fault if found == identity else f"{data / META} is missing, damaged or another's"
+    fault = (
+        log.fault if found == identity else f"{data / META} is missing, damaged or another node's"
+    )
     new = not (data / metadata_log.FOLDER).exists()
 
     places, number = Places(home=home), args.id - CONTROLLER_IDS
@@ -69,7 +71,10 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
         return why
     counted = max((committed_on(state, args.id) for state in leaders.values()), default=0)
     if not fault and log.end < counted:
-        fault = f"its log ends at offset {log.end}, and its leader counts on it up to {counted}"
+        fault = (
+            f"its log ends at offset {log.end}, but it had acknowledged up to {counted} to its "
+            "leader"
+        )
     if fault := fault or voter.forked(home, lambda: bool(leaders)):
         return _refilled(args, home, others, identity, fault)
     formatted.remember(data, identity)
@@ -102,22 +107,24 @@ def _refilled(
     fault: str,
 ) -> str:
     """Give it an empty log once the others hold all. Returns why it must not start, or ""."""
-    say(f"gate: {fault}: waits until the others hold all that is committed", 4)
+    say(f"gate: {fault}: waiting until the other voters hold all committed records", 4)
     states = (_vouching(others, args.id) for _ in turns(args.deadline, voter.EVERY))
     state = next(filter(None, states), None)
     if state is None or state.leader is None:
         return (
-            f"{fault}; start the others first: once they serve, it gets their log. If they cannot "
-            "form a majority: standfastctl status"
+            f"{fault}; start the other voters first: once they are serving, it syncs from them. "
+            "If they cannot form a majority: standfastctl status"
         )
     to = metadata_log.put_log_aside(args.data, args.aside, time.strftime(STAMP))
     formatted.write(args.data, identity)
     metadata_log.begin(args.data, state.epoch, state.leader)
     (home / FORKED).unlink(missing_ok=True)
     if to:
-        held.tell(home, CAUSE, f"{fault}; its data were moved to {to}, it gets its leader's")
+        held.tell(
+            home, CAUSE, f"{fault}; its data were moved to {to}, and it will sync from the leader"
+        )
     else:
-        held.over(home, CAUSE, f"voter {args.id} starts, and gets its leader's log")
+        held.over(home, CAUSE, f"voter {args.id} starts, and will sync from the leader")
     return ""
 
 

@@ -16,10 +16,10 @@ Brokers = Collection[int]
 class Step(Enum):
     """What a partition's in-sync set means for a broker that wants to start."""
 
-    START = "nothing stands against it"
-    AWAIT_LEADER = "another of the set is registered: it leads, and this one is taken out"
-    AWAIT_OTHERS = "nobody of the set was heard of, and the controller could keep a damaged copy"
-    HELD = "its own copy is damaged, and the last one in sync"
+    START = "it is safe to start"
+    AWAIT_LEADER = "another ISR member is registered: it leads, and this broker leaves the ISR"
+    AWAIT_OTHERS = "no ISR member is reachable, and the controller could keep a damaged replica"
+    HELD = "its own replica is damaged, and is the last one in sync"
 
 
 @dataclass(frozen=True)

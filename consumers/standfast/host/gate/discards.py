@@ -103,7 +103,7 @@ def keep(data: Data, me: int, seen: Seen, found: Found) -> None:
             tails = [*tails, *_last_written(data, seen, unasked)]
         store.keep(data.folder, tails, acknowledged=False)
     except OSError as error:
-        say(f"gate: no copy of the log's last records was kept: {error}", 4)
+        say(f"gate: could not save the log's last records: {error}", 4)
 
 
 def _last_written(data: Data, seen: Seen, names: list[str]) -> list[Tail]:

@@ -27,22 +27,22 @@ LOCK = ".lock"  # Kafka holds it while it runs
 def refusal(data: Path, me: int, seen: Seen) -> str:
     """Return why broker `me` must not start on this directory, or "". Raises OSError."""
     if _in_use(data):
-        return f"another process runs on {data}; stop it first"
+        return f"another process is using {data}; stop it first"
     if not (data.is_dir() and any(path.name not in HARMLESS for path in data.iterdir())):
         return f"{data} is not formatted; mount its disk, or if that is lost: standfastctl replace"
     identity = formatted.read(data) or formatted.inherited(data) or formatted.remembered(data)
     if identity is None:
-        why = f"{data / META} cannot be read, nor its copy"
+        why = f"neither {data / META} nor its backup can be read"
         return f"{why}; move the content of {data} away, then: standfastctl replace"
     if identity.cluster != seen.cluster:
         there = f"the controllers have cluster {seen.cluster}"
         then = "check which disk this is; if they lost their data: standfastctl restore"
-        return f"its data are of cluster {identity.cluster}, and {there}; {then}"
+        return f"its data belong to cluster {identity.cluster}, and {there}; {then}"
     if identity.node != me:
-        return f"its data are those of broker {identity.node}; check which disk this is"
+        return f"its data belong to broker {identity.node}; check which disk this is"
     if not seen.states and Data(data).partitions():
         # Kafka would set every log aside as a stray.
-        return "it has replicas, and the controllers know no topic; next: standfastctl restore"
+        return "it has replicas, but the controllers have no topics; next: standfastctl restore"
     return ""
 
 
@@ -82,7 +82,7 @@ def prepare(
         formatted.write(data, identity)
     elif formatted.read(data) is None and (identity := formatted.remembered(data)):
         formatted.write(data, identity)
-        say(f"gate: {data / META} was damaged, and is written anew from its copy", 4)
+        say(f"gate: {data / META} was damaged, and was restored from its backup", 4)
     # The broker's copy of the metadata log is a cache, and never flushed. It may be torn, or ahead
     # of a quorum that was narrowed or restored: Kafka halts on some of that and believes the rest.
     if (folder := data / metadata_log.FOLDER).exists():

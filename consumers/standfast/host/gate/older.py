@@ -87,5 +87,5 @@ def restamp(quorum: Quorum, data: Path, me: int) -> None:
 
 
 def _mark(data: Path, why: str) -> None:
-    say(f"gate: {why}: no replica on it may lead", 4)
+    say(f"gate: {why}: no replica on it may become leader", 4)
     textfile.write(data / stamp.OLDER, why)

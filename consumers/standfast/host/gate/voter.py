@@ -52,7 +52,7 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
     places = [args.data / "version-2", args.log / "version-2"]
     if begun := zookeeper.unborn(places[1]):
         to = put_aside(begun, args.aside, time.strftime(STAMP))
-        say(f"gate: {begun} was begun and never flushed: moved to {to}", 4)
+        say(f"gate: {begun} was created but never flushed: moved to {to}", 4)
     others = [other for other in args.others.split(",") if other]
     fault = zookeeper.fault(*places) or _cloned(args)
     if fault := fault or forked(home, lambda: quorum(others)):
@@ -67,12 +67,12 @@ def _refilled(
     args: argparse.Namespace, home: Path, others: list[str], places: list[Path], fault: str
 ) -> str:
     """Put damaged data aside once the others serve. Returns why the voter must not start, or ""."""
-    say(f"gate: {fault}: waits until the others serve without it", 4)
+    say(f"gate: {fault}: waiting until the other voters are serving without it", 4)
     # The deadline counts from here: reading the data may have taken long.
     if not any(quorum(others) for _ in turns(args.deadline, EVERY)):
         return (
-            f"{fault}; start the others first: once they serve, its data are put aside and it "
-            "gets theirs"
+            f"{fault}; start the other voters first: once they are serving, its data are put "
+            "aside and it syncs from them"
         )
     # Move the snapshots first: logs without snapshots count as damage, the reverse does not.
     stamp, to = time.strftime(STAMP), []
@@ -83,7 +83,9 @@ def _refilled(
         textfile.write(args.data / "myid", f"{args.id}\n")
     (home / ensemble.FORKED).unlink(missing_ok=True)
     moved = " and ".join(to)
-    held.tell(home, CAUSE, f"{fault}; its data were moved to {moved}, it gets its leader's")
+    held.tell(
+        home, CAUSE, f"{fault}; its data were moved to {moved}, and it will sync from the leader"
+    )
     return ""
 
 
@@ -92,7 +94,7 @@ def _cloned(args: argparse.Namespace) -> str:
     myid = args.data / "myid"
     number = myid.read_text(errors="replace").strip() if myid.exists() else ""
     return (
-        f"its data are those of voter {number}"
+        f"its data belong to voter {number}"
         if number.isdecimal() and int(number) != args.id
         else ""
     )
@@ -142,8 +144,8 @@ def left_out(
         elif not places.left_out.exists():
             return ""
     return (
-        f"since a last stand {where} serves without it; standfastctl rejoin brings it back. Only "
-        f"where that ensemble is gone for good: rm {places.left_out}"
+        f"since a last stand, {where} is serving without it; standfastctl rejoin brings it back. "
+        f"Only if that ensemble is gone for good: rm {places.left_out}"
     )
 
 

@@ -24,7 +24,7 @@ def refusal(data: Path, me: int, seen: Seen) -> str:
         None,
         me,
     ):
-        return f"its data are those of broker {owner}; check which disk this is"
+        return f"its data belong to broker {owner}; check which disk this is"
     return why
 
 
@@ -51,8 +51,8 @@ def stranger(data: Path, known: str) -> str:
     meta = data / small_files.META
     mine = (small_files.properties(meta) or {}).get("cluster.id", "")
     if not (mine or known) and meta.exists() and any(data.glob("*/*.log")):
-        return f"{meta} is damaged, and ZooKeeper knows no cluster; next: standfastctl restore"
+        return f"{meta} is damaged, and ZooKeeper has no cluster id; next: standfastctl restore"
     if mine in ("", known):
         return ""
-    there = f"knows cluster {known}" if known else "knows no cluster: it lost its data"
-    return f"its data are of cluster {mine}, and ZooKeeper {there}; next: standfastctl restore"
+    there = f"has cluster {known}" if known else "has no cluster id: it lost its data"
+    return f"its data belong to cluster {mine}, and ZooKeeper {there}; next: standfastctl restore"

@@ -34,6 +34,7 @@ BELIEF = 1.2
 # cut or a joint start, brokers register within half a minute of each other: the first one up is no
 # survivor.
 STARTING = 60.0
+RESTORED = "min ISR is restored: the replicas are in sync again"
 
 MIN_ISR = "min.insync.replicas"
 
@@ -91,8 +92,8 @@ def decide(me: int, default: int, seen: Sight, at: float) -> Action:
         return Action("nothing", f"registered: {_numbers(seen.registered)}")
     seconds = min(seen.silent.values())
     starting = seconds < STARTING and not seen.met.intersection(seen.silent)
-    doubt = f"; until {STARTING:.0f} s they may be starting" if starting else ""
-    return Action("nothing", f"no sign of {_numbers(seen.silent)} for {seconds:.1f} s{doubt}")
+    doubt = f"; they may still be starting, for up to {STARTING:.0f} s" if starting else ""
+    return Action("nothing", f"{_numbers(seen.silent)} unreachable for {seconds:.1f} s{doubt}")
 
 
 def _restore(record: Record, default: int, seen: Sight) -> Action:
@@ -106,8 +107,7 @@ def _restore(record: Record, default: int, seen: Sight) -> Action:
         if mine := {k: v for k, v in there[name].items() if own.get(k) == ALONE[k] != v}:
             changes[name] = mine
     if not left:
-        why = "every partition has its copies in sync again: min ISR is what it was"
-        return Action("restore", why, changes)
+        return Action("restore", RESTORED, changes)
     do: Do = "hold" if len(left) == len(record.topics) else "restore"
     return _lowered(do, changes, replace(record, topics=left), default, seen)
 
@@ -123,13 +123,13 @@ def _lowered(
         for number, broker in alone(topic, seen, noted=True).items()
     }
     if not lone:
-        why = f"min ISR stays 1 on {some(topics)} until its partitions have their copies in sync"
+        why = f"min ISR stays 1 on {some(topics)} until the replicas are in sync"
         lacks = (_lacking(name, record.topics[name], default, seen) for name in topics)
         return Action(do, why, changes, record, lone, tuple(chain(*lacks)))
-    why = f"one copy lives of {some(lone)}: it takes writes alone"
+    why = f"only one replica is left of {some(lone)}: it accepts writes alone"
     if len(seen.registered) == 1:
         last = _numbers(seen.registered)
-        why = f"broker {last} is the only one that lives: it takes writes alone"
+        why = f"broker {last} is the only live broker: it accepts writes alone"
     offline = (
         f"{name}-{number} (in sync: {_numbers(isr)})"
         for name, topic in sorted(seen.topics.items())

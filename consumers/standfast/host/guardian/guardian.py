@@ -1,10 +1,8 @@
-"""Let the last copy of a partition take writes alone, and put back what was there when another is
-back.
+"""Lower min ISR so that a partition's last live replica accepts writes, and restore it afterwards.
 
-Every half second the guardian asks the quorum which brokers are registered. While more
-than one is missing, it asks the missing ones directly. It also asks each registered broker
-until that has answered once since this host's broker started. host.guardian.decide decides.
-One guardian runs on each host.
+Every half second the guardian asks the quorum which brokers are registered. While more than one is
+missing, it checks the missing ones directly. It also checks each registered broker until that has
+responded once since this host's broker started. One guardian runs on each host.
 
 On KRaft it also elects its own broker for a leaderless partition, if that loses no record.
 """
@@ -118,7 +116,7 @@ class Guardian:
                 action = self.turn()
                 status = action.why
             except Unknown as unknown:
-                status = f"{self.quorum.title} does not say who lives: {unknown}"
+                status = f"{self.quorum.title} did not report the live brokers: {unknown}"
                 if began - self._knew > QUIET and self._saying.now("quorum", "away"):
                     say(f"guardian: {status}", 4)
             else:
@@ -148,7 +146,7 @@ class Guardian:
         action = decide(me, default, seen, time.time())
         if action.do in ("lower", "restore"):
             if time.monotonic() - began > TOO_LATE:
-                raise Unknown("the look took too long to act on it")
+                raise Unknown("the check took too long to act on")
             self.quorum.apply(action)
         if all(seconds >= BELIEF for seconds in seen.silent.values()):
             self._sync(action)
@@ -230,9 +228,9 @@ def sync(data: Path) -> None:
         textfile.sync_file_system(data)
     except OSError as error:
         # Its own cause: under the last stand's cause the alarm would be held for an hour.
-        alarm("disk", f"{data} could not be synced, and holds the only copy: {error.strerror}")
+        alarm("disk", f"{data} could not be flushed, and holds the only replica: {error.strerror}")
         return
-    say(f"guardian: {data} is on the disk ({time.monotonic() - began:.1f} s)", 4)
+    say(f"guardian: {data} is flushed to disk ({time.monotonic() - began:.1f} s)", 4)
 
 
 def _written(path: Path) -> int | None:

@@ -10,7 +10,7 @@ import os
 import time
 from pathlib import Path
 
-from standfast.host.guardian.decide import teller
+from standfast.host.guardian.decide import RESTORED, teller
 from standfast.host.quorum.interface import Action, Sight
 from standfast.supervision import HOUR, Sparing, alarm, over, say, some
 
@@ -21,10 +21,10 @@ def states(action: Action) -> dict[str, str]:
     if record is None:
         return {}
     if not action.alone:
-        return {"min-isr-lowered": f"{action.why}; not yet: {waiting}"}
+        return {"min-isr-lowered": f"{action.why}; still out of sync: {waiting}"}
     found = {"last-stand": f"{action.why}, on {len(record.topics)} topics"}
     if count := len(action.waiting):
-        until = "until a host of their in-sync set is back"
+        until = "until a host in their ISR is back"
         found["offline"] = f"{count} partitions stay offline {until}: {waiting}"
     return found
 
@@ -43,7 +43,8 @@ class Log:
         """
         before, stand = set(self._told), states(action)
         for cause in sorted(self._told - stand.keys()):
-            over(cause, action.why)
+            # Another guardian may have restored min ISR; `why` then only lists the live brokers.
+            over(cause, action.why if action.record else RESTORED)
             self._saying.over(cause)
             self._told.remove(cause)
         if action.record is not None and teller(seen, action.record) == self._me:

@@ -68,7 +68,7 @@ class Content:
         while at < end:
             piece = os.pread(self._file, most - at, at)
             if not piece:
-                raise OSError(errno.EIO, "it was cut short while it was read")
+                raise OSError(errno.EIO, "it was truncated while being read")
             pieces.append(piece)
             at += len(piece)
         return b"".join(pieces)

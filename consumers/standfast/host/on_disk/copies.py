@@ -1,15 +1,13 @@
-"""A broker's copies of its partitions, as they lie on its disk: how far they go, and whether they
-are what it acknowledged.
+"""Read a broker's replicas on disk: where they end, and whether they hold all that it acknowledged.
 
-Nothing in Kafka asks that before a start: a broker whose disk was emptied, or whose log has a
-flipped bit, becomes leader all the same while it is in the in-sync set, and the whole copies
-truncate themselves to it.
+Kafka does not check that before a start: a broker whose disk was emptied, or whose log has a
+flipped bit, still becomes leader while it is in the ISR, and the intact replicas truncate to it.
 
-  standfast copies trades-0 …     print of each {"epoch", "end", "high", "fault"}, as JSON
-  standfast copies                of all that are there, with "noted", the last epoch that the copy
-                                  knows of (-1: none), "topic_id", and "compacted" if it was
+  standfast copies trades-0 …     print {"epoch", "end", "high", "fault"} for each, as JSON
+  standfast copies                the same for all replicas, with "noted" (the last epoch that the
+                                  replica knows; -1: none), "topic_id", and "compacted" if it was
 
-Of a damaged copy "epoch" and "end" are those of its whole part, which ends before the damage.
+For a damaged replica, "epoch" and "end" describe the intact part before the damage.
 """
 
 from __future__ import annotations
@@ -109,7 +107,7 @@ class Data:
         folder = self.folder / partition
         found = segments(folder) if folder.is_dir() else []
         if not found:
-            what = "is not there" if not folder.is_dir() else "holds no segment"
+            what = "is missing" if not folder.is_dir() else "holds no segment"
             if self._new(partition) and not self._older:
                 return None
             return Fault(partition, self._older or f"its directory {what}")
@@ -141,7 +139,7 @@ class Data:
                 why = f"{path.name} ends at offset {end}, the next segment begins at {follows}"
                 return Fault(partition, why, found[number + 1])
         if flushed and end is not None and end < high:
-            return Fault(partition, f"it ends at offset {end}, and was acknowledged up to {high}")
+            return Fault(partition, f"it ends at offset {end}, but was acknowledged up to {high}")
         if self._older:
             return Fault(partition, self._older)
         if lost := [*own, *self._lost]:
@@ -223,7 +221,7 @@ class Data:
         if fault.intact:
             return f"{fault}: its records are kept"
         if fault.since is None:
-            return f"{fault}: what is missing is fetched from its leader"
+            return f"{fault}: the missing records are fetched from its leader"
         self._ends.pop(fault.since, None)
         name, moved, to = time.strftime(STAMP), 0, aside
         # Save the whole part first: on a full disk, a copy that leads would otherwise lack it.

@@ -92,10 +92,10 @@ def _batch(data: Content, position: int, least: int, epoch: int, check: bool) ->
     if not (base or length or crc) and data.blank(position, end):
         return None
     if magic != MAGIC or after < position + LEAST or base < least or delta < 0 or leader < epoch:
-        raise Damaged(position, f"the batch at byte {position} makes no sense")
+        raise Damaged(position, f"the batch at byte {position} is corrupt")
     if after > end:
         if _goes_on(data, position, base):
-            raise Damaged(position, f"the batch at byte {position} has a length that is wrong")
+            raise Damaged(position, f"the batch at byte {position} has an invalid length")
         return None
     if check and _checksum(data, position, after) != crc:
         if after == end and data.blank(max(position, after - ZEROS), after):

@@ -52,7 +52,7 @@ def _fault(data: Path, log: Path) -> str:
     while snapshots and not _ended(snapshots[-1]):
         torn.append(snapshots.pop())
     if not snapshots:
-        return f"{torn[0]}: was not written to its end, and no older one was"
+        return f"{torn[0]}: is incomplete, and there is no older complete one"
     newest = snapshots[-1]
     if not _sealed(newest):
         return f"{newest}: fails its checksum"
@@ -65,7 +65,7 @@ def _fault(data: Path, log: Path) -> str:
             return f"{path}: {why}"
     # A leader's snapshot stands in for transactions that this voter never logged.
     for path in zxids.values():
-        return f"{path}: was not written to its end, and {log} does not reach it from {newest}"
+        return f"{path}: is incomplete, and {log} does not reach it from {newest}"
     return ""
 
 
@@ -214,21 +214,21 @@ def _log(path: Path, zxids: dict[int, Path]) -> str:
             return ""  # its first write was torn: ZooKeeper passes it over
         magic, _, _ = FILE.unpack(content[0 : FILE.size])
         if magic != b"ZKLG":
-            return "is no transaction log"
+            return "is not a transaction log"
         at = FILE.size
         while at + ENTRY.size <= end:
             expected, length = ENTRY.unpack(content[at : at + ENTRY.size])
             begin = at + ENTRY.size
             after = begin + length
             if length == 0:
-                return "" if content.blank(begin, end) else f"goes on behind its end at byte {at}"
+                return "" if content.blank(begin, end) else f"has data after its end at byte {at}"
             if length < 0:
-                return f"the transaction at byte {at} has a length that is wrong"
+                return f"the transaction at byte {at} has an invalid length"
             if content[after : after + 1] != MARK:
                 if not content.blank(after, end):
-                    return f"the transaction at byte {at} has no end, and the log goes on behind it"
+                    return f"the transaction at byte {at} is incomplete, and more data follow it"
                 if _hides(content, begin, expected):
-                    return f"the transaction at byte {at} has a length that is wrong"
+                    return f"the transaction at byte {at} has an invalid length"
                 return ""
             if zlib.adler32(content[begin:after]) != expected:
                 return f"the transaction at byte {at} fails its checksum"

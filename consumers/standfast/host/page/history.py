@@ -47,7 +47,7 @@ def ask(address: str, expression: str, **span: float) -> list[dict[str, Any]]:
             connection.request("GET", path)
             said = connection.getresponse().read()
     except (OSError, http.client.HTTPException) as error:
-        raise OSError(f"Prometheus at {address} does not answer: {error}") from error
+        raise OSError(f"Prometheus at {address} is unreachable: {error}") from error
     try:
         return list(json.loads(said)["data"]["result"])
     except (ValueError, KeyError, TypeError):
@@ -91,8 +91,8 @@ def _sight(config: Config, since: float, now: float) -> Sight:
         name = f"{cause} ({of})" if of else cause
         for begin, end, _ in runs([(at, 1) for at, _ in one["values"]], fine):
             earlier = ", from before" if begin < since + fine else ""
-            events.append(event(begin, "alarm", f"{name}{earlier}: {means.get(cause, 'it fires')}"))
-            events += [event(end, "over", f"{name}: it is well again")] if end <= now else []
+            events.append(event(begin, "alarm", f"{name}{earlier}: {means.get(cause, 'firing')}"))
+            events += [event(end, "over", f"{name}: resolved")] if end <= now else []
     if states:  # a young cluster's plots are not mostly empty
         since = max(since, min(states[0][0], now - 20 * SCRAPE))
     step = max(SCRAPE, math.ceil((now - since) / POINTS))

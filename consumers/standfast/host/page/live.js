@@ -14,7 +14,7 @@ async function refresh() {
     say("state", page.getElementById("state").textContent);
     say("stale", "");
   } catch {
-    say("stale", "This page is old: its server does not answer. The cluster may be in any state.");
+    say("stale", "This page is out of date: its server is unreachable. The cluster may be in any state.");
   }
 }
 

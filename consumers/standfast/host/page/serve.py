@@ -1,7 +1,7 @@
-"""Serve the cluster's page, from what this monitor's Prometheus knows.
+"""Serve the cluster's status page, from this monitor's Prometheus.
 
-GET /           the page; ?hours=1 for another time than a day
-GET /runbook    what the rules link to
+GET /           the page; ?hours=1 for the last hour instead of the last day
+GET /runbook    the runbook, which the alert rules link to
 POST /alerts    from this machine's Alertmanager: each alert becomes an alarm in the journal
 """
 
@@ -37,7 +37,7 @@ MOST = 2**20  # bytes of what Alertmanager sends
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("config", type=Path, metavar="page.toml")
-    what = "serve nothing: print what Prometheus knows since then, as JSON"
+    what = "do not serve: print Prometheus' data since that time, as JSON"
     parser.add_argument("--since", type=float, metavar="UNIX-SECONDS", help=what)
 
 
@@ -98,7 +98,7 @@ class _Request(BaseHTTPRequestHandler):
                 if one["status"] == "firing":
                     alarm(cause, f"{said['summary']}: {said['description']}")
                 else:
-                    over(cause, "it is well again")
+                    over(cause, "resolved")
         except (ValueError, KeyError, TypeError):
             self.send_error(HTTPStatus.BAD_REQUEST)
             return

@@ -22,12 +22,12 @@ from standfast.host.probe.cluster_alarms import LATE
 FRESH = 60.0  # seconds after which a probe's look counts no more
 DAY = 86_400.0
 RUNGS = {
-    "full": "All replicas are in sync, and all voters serve.",
-    "degraded": "Everything can be written, but something is away or behind.",
-    "last stand": "The last copy takes writes alone.",
-    "down": "Something cannot be written.",
+    "full": "All replicas are in sync, and all voters are healthy.",
+    "degraded": "All partitions accept writes, but something is down or lagging.",
+    "last stand": "The last replica accepts writes alone.",
+    "down": "Some or all writes fail.",
 }
-UNREACHABLE = "No machine says how the cluster is. It may be down, or cut off from here."
+UNREACHABLE = "No machine is reporting. The cluster may be down, or unreachable from here."
 
 
 class Cell(NamedTuple):
@@ -129,7 +129,7 @@ class View:
             return [NOTHING] * 3
         if not up:
             held = self.most("gate_holds", host=name, server="kafka")
-            word = Cell("held by its gate" if held else "no answer", "bad")
+            word = Cell("held by the start gate" if held else "unreachable", "bad")
             return [UNKNOWN if up is None else word, NOTHING, NOTHING]
         if replicas is None:
             return [Cell("up", "good"), UNKNOWN, UNKNOWN]
@@ -140,7 +140,7 @@ class View:
         if name not in self.config.voters:
             return NOTHING
         if not (serves := self.most("voter_up", machine=name)):
-            return UNKNOWN if serves is None else Cell("does not serve", "bad")
+            return UNKNOWN if serves is None else Cell("not serving", "bad")
         return Cell("leader" if self.most("voter_leader", machine=name) else "follower", "good")
 
     def _units(self, name: str) -> Cell:
@@ -149,7 +149,7 @@ class View:
         if down := [one.labels["unit"].removesuffix(".service") for one in units if not one.value]:
             return Cell(f"not running: {', '.join(down)}", "bad")
         due = self.all("set_due_timestamp_seconds", host=name)
-        return Cell("a roll is due", "warn") if due else Cell("all run", "good")
+        return Cell("roll pending", "warn") if due else Cell("all running", "good")
 
     def consumers(self) -> Rows:
         """Return a row for each consumer: where it runs, its lag in records and in time."""
@@ -161,9 +161,9 @@ class View:
         tone = "good" if count == len(hosts) else "warn" if count else "bad"
         runs = Cell(f"on {count:.0f} of {len(hosts)}", tone) if units else UNKNOWN
         if not all(one.value for one in self.all("collector_sink_up", collector=name)):
-            runs = Cell("waits for its sink", "bad")
+            runs = Cell("waiting for its sink", "bad")
         elif self.most("collector_stuck_partitions", collector=name):
-            runs = Cell("stands still", "bad")
+            runs = Cell("stuck", "bad")
         if (late := self.most("consumer_lag_seconds", consumer=name)) is None:
             return [runs, UNKNOWN, UNKNOWN]
         records = Cell(f"{self.most('consumer_lag_records', consumer=name):,.0f}")
@@ -216,7 +216,7 @@ class View:
         found = ", ".join(f"{number:,.0f} {what}" for what, number in counts.items() if number)
         verdict = Cell(found, "warn") if found else Cell("whole", "good")
         if not self.most("audit_good", **of):
-            verdict = Cell(found or "not all was read", "bad")
+            verdict = Cell(found or "incomplete", "bad")
         return [verdict, Cell(f"{records:,.0f}"), Cell(f"{span(self.sight.at - last.value)} ago")]
 
     def disks(self) -> Rows:

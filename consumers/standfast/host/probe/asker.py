@@ -65,7 +65,7 @@ class Asker(Turns):
         with self._lock:
             waits = 0.0 if self._pending is None else now - self._pending
             if waits > SLOW:
-                return f"{self.question}: not done for {waits:.0f} s"
+                return f"{self.question}: no result for {waits:.0f} s"
             return f"{self.question}: {self._complaint}" if self._complaint else ""
 
     def served(self) -> float | None:

@@ -66,15 +66,18 @@ class Certificates(Turns):
                 if (at := not_after(shown(server))) and at != until.get(server.kind):
                     until[f"{server.kind} (in use)"] = at
         publish("certificates", (sample(metric, at, identity=name) for name, at in until.items()))
-        wrong = [f"{name} ends within {days} days" for name, days in ending(until).items()]
+        wrong = [f"{name} expires within {days} days" for name, days in ending(until).items()]
         secured = self._broker and clients.identity(self._broker.address)
         there = secured and (self._folder / "kafka").is_dir()
         try:
             if self._broker and there and not fresh(self._broker, self._folder):
                 take(self._broker, self._folder)
-                say(f"probe: {self._broker.unit} took its renewed certificate")
+                say(f"probe: {self._broker.unit} loaded its renewed certificate")
         except Declined as error:
-            wrong.append(f"kafka was renewed, and the broker still shows the old one ({error})")
+            wrong.append(
+                "kafka's certificate was renewed, but the broker still presents the old one "
+                f"({error})"
+            )
         except OSError:
             pass  # the broker does not answer: other checks report that
         if wrong and self._saying.now("certificate", "; ".join(wrong)):
@@ -83,7 +86,7 @@ class Certificates(Turns):
                 "certificate", f"{'; '.join(wrong)}: standfastctl {'certs' if others else 'renew'}"
             )
         elif not wrong and self._saying.over("certificate"):
-            over("certificate", "every certificate of this machine is good for longer")
+            over("certificate", "no certificate of this machine expires soon")
 
 
 def ends(folder: Path) -> dict[str, float]:

@@ -70,7 +70,9 @@ def no_quorum(seen: Seen) -> Found:
     if any(seen.voters.values()) or not seen.voters:
         return {}
     silent = [name for name, mode in seen.voters.items() if mode is None]
-    why = f"no answer from {', '.join(silent)}" if silent else "all voters answer, and none serves"
+    why = (
+        f"cannot reach {', '.join(silent)}" if silent else "all voters respond, but none is serving"
+    )
     return {"no-quorum": f"{seen.title} has no quorum: {why}; no leader can be elected"}
 
 
@@ -85,11 +87,11 @@ def away(seen: Seen) -> Found:
         silent = ["its voter"] if seen.voters.get(name, "") is None else []
         silent += ["its broker"] if not seen.brokers.get(name, True) else []
         if silent:
-            found[f"away-{name}"] = f"{name}: no answer from {' and '.join(silent)}"
+            found[f"away-{name}"] = f"{name}: cannot reach {' and '.join(silent)}"
         elif name in seen.unlisted:
-            found[f"away-{name}"] = f"{name}: its broker answers, but the others count it as dead"
+            found[f"away-{name}"] = f"{name}: its broker responds, but the others consider it dead"
         elif seen.voters.get(name) == "":
-            found[f"away-{name}"] = f"{name}: its voter answers, but is outside the quorum"
+            found[f"away-{name}"] = f"{name}: its voter responds, but is outside the quorum"
     return found
 
 
@@ -110,7 +112,7 @@ def under_min_isr(seen: Seen) -> Found:
         for name, one in sorted(seen.partitions.items())
         if one.leader >= 0 and len(one.isr) < min(seen.min_isr, len(one.replicas))
     ]
-    what = f"fewer than {seen.min_isr} copies in sync: nothing can be written there"
+    what = f"fewer than {seen.min_isr} in-sync replicas: writes to them fail"
     return {"under-min-isr": f"{_some(few)} with {what}"} if few else {}
 
 
@@ -120,7 +122,7 @@ def late(seen: Seen) -> Found:
         return None
     unknown = [f"late-{name}" for name, seconds in seen.waiting.items() if seconds is None]
     return dict.fromkeys(unknown, UNKNOWN) | {
-        f"late-{name}": f"the oldest record that {name} has not read is {seconds / 60:.0f} min old"
+        f"late-{name}": f"{name} is lagging: its oldest unread record is {seconds / 60:.0f} min old"
         for name, seconds in seen.waiting.items()
         if seconds is not None and seconds > LATE
     }
@@ -150,8 +152,12 @@ def clock(seen: Seen) -> Found:
     """A clock that nobody sets."""
     if seen.clock < WRONG:
         return {}
-    by = f"{seen.clock:.0f} s" if seen.clock < HOUR else "any time"
-    return {"clock": f"{seen.me}'s clock may be wrong by {by}: no time server was heard for long"}
+    by = f"{seen.clock:.0f} s" if seen.clock < HOUR else "an unknown amount"
+    return {
+        "clock": (
+            f"{seen.me}'s clock may be off by {by}: it has long had no contact with a time server"
+        )
+    }
 
 
 @dataclass(frozen=True)
@@ -225,7 +231,7 @@ class States:
                 if cause not in found:
                     self._since.pop(cause, None)
                     if self._said.pop(cause, None) is not None:
-                        yield Word(cause, "it is well again", over=True)
+                        yield Word(cause, "resolved", over=True)
 
 
 def _some(names: list[str]) -> str:

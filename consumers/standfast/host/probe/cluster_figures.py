@@ -98,9 +98,9 @@ def changes(before: Seen, seen: Seen) -> Iterator[str]:
     for name in seen.machines():
         was, now = _answering(before, name), _answering(seen, name)
         if gone := [server for server in was if server not in now]:
-            yield f"fault: no answer from the {' and the '.join(gone)} of {name}"
+            yield f"fault: cannot reach the {' and the '.join(gone)} of {name}"
         if back := [server for server in now if server not in was]:
-            yield f"back: an answer again from the {' and the '.join(back)} of {name}"
+            yield f"back: can reach the {' and the '.join(back)} of {name} again"
 
 
 def _answering(seen: Seen, name: str) -> list[str]:

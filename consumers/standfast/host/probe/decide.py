@@ -74,21 +74,23 @@ def decide(
         return Action("wait", "changing", "systemd is starting or stopping it")
     if not history.ready:
         # It may be recovering its log, for as long as that takes.
-        return Action("wait", "starting", "it has not served yet in this start")
+        return Action("wait", "starting", "it has not served since it started")
     seconds, worst = _longest_silence(history, now)
     # A question that is on its way just now is no silence yet.
     if worst is None or seconds < patience / 4:
         return Action("wait", "answers", "it answers")
     seen = f"{worst.question}: {worst.complaint or 'no answer'} for {seconds:.0f} s"
     if history.ended:
-        return Action("wait", "ended", f"SIGKILL was sent, the process is not gone yet; {seen}")
+        return Action(
+            "wait", "ended", f"SIGKILL was sent, but the process has not exited yet; {seen}"
+        )
     if seconds < patience:
         return Action("wait", "silent", seen)
     if peers is None:
         return Action("ask", "silent", seen)
     if doubt := _doubt(history.kind, peers):
-        return Action("wait", "held", f"{seen}; it is not ended, because {doubt}")
-    return Action("kill", "hangs", f"{seen}, while the others serve")
+        return Action("wait", "held", f"{seen}; it is not killed, because {doubt}")
+    return Action("kill", "hangs", f"{seen}, while the others are serving")
 
 
 def _longest_silence(history: History, now: float) -> tuple[float, Sight | None]:
@@ -106,10 +108,10 @@ def _doubt(kind: str, peers: Mapping[str, bool]) -> str:
     missing = sorted(peer for peer, serves in peers.items() if not serves)
     if kind == "kafka":
         # Killing it would take a second broker of three away, or the cause is common to all.
-        return f"other brokers do not answer: {', '.join(missing)}" if missing else ""
+        return f"other brokers are unreachable: {', '.join(missing)}" if missing else ""
     voters = len(peers) + 1
     quorum = voters // 2 + 1
     serving = len(peers) - len(missing)
     if serving >= quorum:
         return ""
-    return f"{serving} other voters serve, a quorum of {voters} needs {quorum}"
+    return f"{serving} other voters are serving, and a quorum of {voters} needs {quorum}"

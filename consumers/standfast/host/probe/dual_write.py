@@ -53,7 +53,7 @@ class DualWrite(Turns):
         """One check."""
         main = self._ready()
         if main and self._killed not in (None, main):
-            over(CAUSE, f"{self._unit} answers again")
+            over(CAUSE, f"{self._unit} is responding again")
             self._killed = None
         version = self._written() if main and not self._killed else None
         self._still = self._still + 1 if version is not None and version == self._version else 0

@@ -30,6 +30,6 @@ class Losses(Turns):
                     alarm(cause, f"{sentence}; next: standfastctl salvage")
             for cause in self._standing - said.keys():
                 self._saying.over(cause)
-                over(cause, "the records were sent again, or the finding was dismissed")
+                over(cause, "the records were resent, or their loss was accepted")
             self._standing = set(said)
             store.expire(self._home / store.FOLDER)

@@ -1,14 +1,13 @@
-"""Watch this host's servers over their own protocols, and end one that hangs.
+"""Health-check this host's servers over their own protocols, and kill one that hangs.
 
-Every interval each server is asked (ZooKeeper: srvr; a controller: DescribeQuorum; a broker:
-Metadata) and a few bytes are written and fsynced in its data directories. A server that is silent
-for 12 s, unless standfast.host.probe.decide objects, gets SIGKILL (a hung process ignores SIGTERM);
-systemd restarts it. The probe restarts nothing itself. It also kills a broker whose copies stand
-still (standfast.host.probe.stuck_copies), or that has lost its registration (.unregistered), and a
-migrating controller that no longer writes to ZooKeeper (.dual_write).
-Units that die again and again are alarms (host.probe.restarts), and so are disks, the clock
-and whatever is away in the cluster (host.probe.cluster_alarms). The probe publishes all that
-it sees as metrics.
+Every interval it queries each server (ZooKeeper: srvr; a controller: DescribeQuorum; a broker:
+Metadata), and writes and fsyncs a few bytes in its data directories. A server that does not respond
+for 12 s gets SIGKILL (a hung process ignores SIGTERM), unless the cluster cannot spare it; systemd
+restarts it. The probe also kills a broker whose replicas are stuck or that has lost its
+registration, and a migrating controller that no longer writes to ZooKeeper.
+
+It raises alarms for units that keep crashing, disks, the clock and unreachable servers, and
+publishes all that it sees as metrics.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=Path,
         default=RUN / "probe/state.json",
         metavar="FILE",
-        help="where to write what it sees (default: %(default)s)",
+        help="where to write its state (default: %(default)s)",
     )
 
 
@@ -104,7 +103,7 @@ class Watch:
         self._hung = False  # an alarm told of it
         self._known_ready = ready  # the process that an earlier probe saw serving
         self.history = History(server.kind, None, False, False, time.monotonic())
-        self.action = Action("wait", "down", "not looked at yet")
+        self.action = Action("wait", "down", "not checked yet")
 
     def threads(self) -> list[Turns]:
         """Return the threads that ask the server and its disks."""
@@ -126,7 +125,7 @@ class Watch:
             self.action = decide(self.history, peers, time.monotonic(), self._patience)
         if self.action.do == "kill" and self.history.process is not None:
             done = process.end(self.history.process)
-            alarm(f"hang-{kind}", f"{self.server.unit} hangs ({self.action.reason}): {done}")
+            alarm(f"hang-{kind}", f"{self.server.unit} is hung ({self.action.reason}): {done}")
             self._hung = True
             self.history = replace(self.history, ended=True)
         elif self.action.verdict != before.verdict:
@@ -134,7 +133,7 @@ class Watch:
                 alarm(f"hang-{kind}", f"{self.server.unit}: {self.action.reason}")
                 self._hung = True
             elif self.action.verdict == "answers" and self._hung:
-                over(f"hang-{kind}", f"{self.server.unit} answers again")
+                over(f"hang-{kind}", f"{self.server.unit} is responding again")
                 self._hung = False
             else:
                 level = 4 if self.action.verdict in ("silent", "ended") else 6
@@ -209,7 +208,7 @@ def watch(
     while not stop:
         now = time.monotonic()
         if now - last > 2 * host.interval:
-            say(f"probe: stood still for {now - last:.0f} s itself, begins anew", 4)
+            say(f"probe: was itself stalled for {now - last:.0f} s; resetting its timers", 4)
             for one in watches:
                 one.woke(now)
         for one in watches:
@@ -268,5 +267,5 @@ def fatal(stop: Stop, what: threading.ExceptHookArgs) -> None:
         return
     # A dead asker would look like a silent server: better no probe than a wrong one.
     name = what.thread.name if what.thread else "?"
-    alarm("probe", f"the probe ends, and begins anew: {name} failed: {what.exc_value!r}")
+    alarm("probe", f"the probe is restarting: {name} failed: {what.exc_value!r}")
     os._exit(1)

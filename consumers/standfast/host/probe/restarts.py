@@ -79,4 +79,4 @@ class Rounds(Turns):
                 what = f"{unit} was restarted {often} times within {WITHIN / 60:.0f} minutes"
                 alarm(f"restarts-{name}", f"{what}: journalctl -u {unit}")
             elif self._units[unit].calm():
-                over(f"restarts-{name}", f"{unit} runs for {WITHIN / 60:.0f} minutes")
+                over(f"restarts-{name}", f"{unit} has been running for {WITHIN / 60:.0f} minutes")

@@ -63,9 +63,11 @@ class Stamps(Turns):
             with stamp.locked(data):
                 own, known = stamp.read(data), self._quorum.stamps().get(me)
                 if known and not (own and own.covers(known)):
-                    self._restart(one, main, "runs on a disk that is older than the quorum knows")
+                    self._restart(
+                        one, main, "runs on a disk that is older than the quorum's record of it"
+                    )
                 elif own and known and known.forgot(own) and not ensemble.is_narrowed():
-                    self._restart(one, main, "is ahead of a quorum that has gone back in time")
+                    self._restart(one, main, "is ahead of a quorum that was rolled back")
                 else:
                     # Only a confirmed stamp is followed by the next: see stamp.SLACK.
                     if own is None or own == known:
@@ -91,7 +93,7 @@ class Stamps(Turns):
 
     def _report(self, lost: Mapping[int, Stamp]) -> None:
         until = max(lost.values()).when
-        what = f"the quorum has gone back to a state from before {until}"
+        what = f"the quorum was rolled back to a state from before {until}"
         then = "metadata changes since that state are lost, and so are records that no disk kept"
         textfile.write(self._finding, f"{what}: {then}")
         if ensemble.is_narrowed():
@@ -100,4 +102,4 @@ class Stamps(Turns):
             # Its log may have other records under the same epochs, which no protocol notices.
             textfile.write(Path(one.server.directories[0]).with_name(ensemble.FORKED), what)
             if main := one.running()[0]:
-                self._restart(one, main, "may have another history than the quorum")
+                self._restart(one, main, "may have diverged from the quorum")

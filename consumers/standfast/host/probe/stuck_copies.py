@@ -106,12 +106,12 @@ class Fetching(Turns):
         if not self._admitted():  # then even a replica that has caught up stays outside
             self._copies = Copies()
             return
-        what = f"{len(still)} copies of {self._server.unit} stand still ({', '.join(still[:3])})"
+        what = f"{len(still)} replicas of {self._server.unit} are stuck ({', '.join(still[:3])})"
         if self._saying.now("end", "ended"):
-            why = "its fetcher thread has died, or it is cut off from the voters"
+            why = "its fetcher thread has died, or it cannot reach the voters"
             alarm("hang-kafka", f"{what}, {why}: {self._end(main)}")
         elif self._saying.now("still", "still"):
-            alarm("hang-kafka", f"{what}, though it was restarted for that: journalctl -u kafka")
+            alarm("hang-kafka", f"{what}, even after a restart: journalctl -u kafka")
 
     def _behind(self) -> set[str]:
         """Return the partitions that every other broker shows us behind in; none if one is mute."""

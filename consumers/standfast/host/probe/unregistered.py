@@ -76,7 +76,7 @@ class Unregistered(Turns):
         if now - since < (self.patience if served else STARTING):
             self._missing = (main, served), since
             return
-        what = f"{unit} runs without a registration, and would never register again"
+        what = f"{unit} has lost its registration, and needs a restart to register again"
         alarm("unregistered", f"{what}: {self._end(main)}")
         self._told = True
 

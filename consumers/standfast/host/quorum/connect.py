@@ -42,7 +42,7 @@ def connect(metadata: str, voters: Sequence[str], local: Local | None = None) ->
 
 def add_voters(parser: argparse.ArgumentParser) -> None:
     """Add the options that name the voters: one of them, or during a migration both."""
-    first = "the ensemble; the first one is asked first: put the local one there"
+    first = "the ensemble; servers are tried in order, so put the local one first"
     parser.add_argument("--zookeeper", metavar="HOST:PORT,…", help=first)
     parser.add_argument("--controllers", metavar="ID@HOST:PORT,…", help="all of KRaft's voters")
 

@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=float,
         default=2.0,
         metavar="SECONDS",
-        help="give up after this long, whatever happens (default: 2)",
+        help="give up after this many seconds (default: 2)",
     )
 
 

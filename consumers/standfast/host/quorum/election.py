@@ -114,10 +114,10 @@ def obstacle(image: Image, name: str, partition: Partition, me: int) -> str:
             "start another host that has a replica"
         )
     if last in image.brokers and not image.brokers[last].fenced:
-        return f"Kafka does not let broker {last} lead; stop that one until there is a leader"
+        return f"Kafka does not let broker {last} lead; stop that broker until there is a leader"
     if acknowledges_alone(image, name, last) and rescued(image.notes, name, partition) != me:
         return (
-            f"min ISR is 1, so broker {last} would take writes alone if it only sleeps; "
+            f"min ISR is 1, so broker {last} would accept writes alone if it is only paused; "
             "start its host, or power it off and run standfastctl rescue"
         )
     return ""

@@ -88,7 +88,7 @@ class Elector:
                     return self._hand_over(image, last, names[:MOST])
                 except Declined as error:
                     if self._saying.now("declined", str(error)):
-                        say(f"guardian: the handover of {some(names)} is tried again: {error}", 4)
+                        say(f"guardian: retrying the handover of {some(names)}: {error}", 4)
                     return None
         self._tidy(image)
         return None

@@ -41,4 +41,4 @@ class Hazards:
         if raised and self._saying.now("features", raised):
             alarm("unsupported-feature", raised)
         elif not raised and self._saying.over("features"):
-            over("unsupported-feature", "the cluster has no unsupported feature any more")
+            over("unsupported-feature", "the cluster no longer has an unsupported feature")

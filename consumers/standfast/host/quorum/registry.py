@@ -35,7 +35,7 @@ class Registry:
     def look(self) -> Sight:
         """Return the registered brokers and the record, without topics. Raises Unknown."""
         if not self._client.connected:
-            raise Unknown("not connected to any that serves")
+            raise Unknown("not connected to any server that is serving")
         try:
             self._client.sync_async("/brokers").get(timeout=PATIENCE)
             asked = self._client.get_children_async("/brokers/ids")
@@ -106,7 +106,7 @@ class Registry:
             raise Unknown("the connection was lost")
         answers = transaction.commit_async().get(timeout=PATIENCE)
         if wrong := next((a for a in answers if isinstance(a, KazooException)), None):
-            raise Unknown(f"somebody else changed it first ({wrong!r})")
+            raise Unknown(f"it was changed concurrently ({wrong!r})")
 
     def _note(self, transaction: Any, record: Record | None) -> None:
         """Add the record's change to the transaction, guarded by the version last read."""

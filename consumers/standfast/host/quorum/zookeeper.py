@@ -155,7 +155,7 @@ class ZooKeeperQuorum:
     def _asking(self) -> Iterator[KazooClient]:
         """Yield the client once it is connected, and turn its errors into Unknown."""
         if not any(self.client.connected for _ in turns(SLOW, 0.01)):
-            raise Unknown("not connected to any that serves")
+            raise Unknown("not connected to any server that is serving")
         try:
             yield self.client
         except registered.errors() as error:

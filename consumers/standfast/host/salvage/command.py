@@ -1,4 +1,4 @@
-"""Compare the records that this host's start gate kept with the log, and send what it lacks.
+"""Compare the records that this host's start gate saved with the log, and resend missing ones.
 
 Prints JSON. `standfastctl salvage` runs this on every machine.
 """
@@ -33,9 +33,14 @@ NEARBY = 64 << 20
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--brokers", required=True, metavar="HOST:PORT,…")
-    what = f"{ALL}: what was acknowledged and overwrites nothing; or all that is kept of these"
+    what = (
+        f"{ALL}: acknowledged records that overwrite nothing; or all saved records of these "
+        "partitions"
+    )
     parser.add_argument("--send", default="", metavar=f"{ALL}|TOPIC-NUMBER,…", help=what)
-    parser.add_argument("--dismiss", action="store_true", help="end every finding; send nothing")
+    parser.add_argument(
+        "--dismiss", action="store_true", help="dismiss every finding; send nothing"
+    )
     parser.add_argument("--data", type=Path, default=layout.DATA, metavar="DIR")
 
 
@@ -110,7 +115,7 @@ def _leaders(brokers: list[str]) -> dict[str, str]:
         ANSWER / 3,
     )
     if not answers:
-        raise ConnectionError("no broker answers")
+        raise ConnectionError("no broker is reachable")
     cluster, partitions = next(iter(answers.values()))
     return {
         n: cluster.brokers[p.leader] for n, p in partitions.items() if p.leader in cluster.brokers

@@ -91,7 +91,7 @@ def keep(data: Path, tails: Sequence[Tail], acknowledged: bool) -> str:
         for tail in tails:
             _copy(data / tail.partition, tail, folder / tail.partition, link=acknowledged)
         textfile.sync_file_system(folder)
-        what = f"its leader lacks {some([str(tail) for tail in tails], 4)}; kept in {folder}"
+        what = f"its leader lacks {some([str(tail) for tail in tails], 4)}; saved in {folder}"
         if acknowledged:
             textfile.write(folder / ALARM, what)
         textfile.write(folder / LIST, json.dumps([tail._asdict() for tail in tails]))

@@ -1,4 +1,4 @@
-"""Print what happened on this machine, as JSON: [[Unix seconds, kind, sentence], …].
+"""Print this machine's events, as JSON: [[Unix seconds, kind, sentence], …].
 
 It reads the system's journal, the journal of rolls and the guardian's.
 """
@@ -26,7 +26,7 @@ PATIENCE = 20.0  # seconds for journalctl
 # systemd's messages by their ids (sd-messages.h): the kind, and what is said of it.
 SYSTEMD = {
     "39f53479d3a045ac8e11786248231fbf": ("start", "{UNIT} has started"),
-    "de5b426a63be47a7b6ac3eaac82e2f6f": ("stop", "{UNIT} is told to stop"),
+    "de5b426a63be47a7b6ac3eaac82e2f6f": ("stop", "{UNIT} is stopping"),
     "d9b373ed55a64feb8242e02dbe79a49c": ("fault", "{UNIT} has failed: {UNIT_RESULT}"),
 }
 # The journal has an index for each of these, so Kafka's own lines are not read.
@@ -38,7 +38,7 @@ MATCHES = (
 )  # fmt: skip
 HOLDER = re.compile(r"(begins|ends): (.+?) by (\S+), process \d+, [\d: -]+(.*)")  # tasks/lock.py
 NOTICE = re.compile(r"(fault|back): (.+)")  # the probe's
-DID = {"lower": "min ISR lowered", "restore": "min ISR put back", "elect": "leader elected"}
+DID = {"lower": "min ISR lowered", "restore": "min ISR restored", "elect": "leader elected"}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

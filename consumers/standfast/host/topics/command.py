@@ -4,7 +4,7 @@
 them, prints what it did, and waits until every partition has its leader and all its replicas in
 sync. What cannot be done in place (fewer partitions, another replication factor, other leaders) is
 refused: then nothing at all is changed, and the exit code is 1. The topics that applications create
-are repaired as far as the cluster allows it now (standfast.host.topics.repair).
+are repaired as far as the cluster's state allows.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("config", type=Path, metavar="topics.toml")
     group = parser.add_mutually_exclusive_group(required=True)
     group.add_argument("--check", action="store_true", help="print the differences as JSON")
-    group.add_argument("--apply", action="store_true", help="make the differences good")
+    group.add_argument("--apply", action="store_true", help="apply the differences")
     parser.add_argument("--deadline", type=float, default=60.0, metavar="SECONDS")
     parser.add_argument(
         "--unset", nargs=2, action="append", default=[], metavar=("TOPIC", "SETTING"),
@@ -248,8 +248,8 @@ def settle(admin: AdminClient, desired: Desired, changes: list[Change], end: flo
             return
     raise Failure(
         "topics",
-        f"waited {time.monotonic() - began:.0f} s for a leader and all replicas in sync, last "
-        f"seen: {lacks[0]}; look at: journalctl -u kafka.service on the brokers that lack",
+        f"timed out after {time.monotonic() - began:.0f} s waiting for a leader and all replicas "
+        f"in sync: {lacks[0]}; check journalctl -u kafka.service on the lagging brokers",
     )
 
 
@@ -261,7 +261,7 @@ def unsettled(name: str, partitions: Mapping[int, Any], without: Collection[int]
         if partition.leader < 0:
             lacks.append(f"topic {name} partition {number} has no leader")
         elif behind:
-            lacks.append(f"topic {name} partition {number}: not in sync on brokers {behind}")
+            lacks.append(f"topic {name} partition {number}: out of sync on brokers {behind}")
     return lacks
 
 
@@ -271,7 +271,7 @@ def _cluster(admin: AdminClient, desired: Desired) -> Any:
     except KafkaException as error:
         at = ", ".join(desired.bootstrap)
         raise Unavailable(
-            "kafka", f"none of {at} answers within {CONTACT:g} s ({error.args[0].str()})"
+            "kafka", f"none of {at} responded within {CONTACT:g} s ({error.args[0].str()})"
         ) from error
 
 

@@ -25,10 +25,10 @@ UNSET, BROKER, ADOPT = "unset", "broker", "adopt"
 SURPLUS, REVOKE = "surplus", "revoke"
 AROUND_NAME = re.compile(r"^User:(CN=)?|[.,].*")  # in a principal: User:CN=billing.2,OU=…
 # Why a difference is refused, and what to do instead.
-FEWER = ("partitions cannot be taken away", "state what it has, or make a new topic")
+FEWER = ("Kafka cannot remove partitions", "set the current number, or create a new topic")
 ELSEWHERE = (
-    "no setting does that to a topic that is there",
-    "put it back; to have it, it needs a reassignment (kafka-reassign-partitions.sh)",
+    "no setting changes that on an existing topic",
+    "revert it, or run a reassignment (kafka-reassign-partitions.sh)",
 )
 
 
@@ -249,7 +249,11 @@ def _replica_differences(topic: Topic, found: Actual) -> list[Change]:
     changes: list[Change] = []
     count, wanted = str(len(found.replicas)), str(topic.partitions)
     if len(found.replicas) < topic.partitions:
-        why = "" if topic.leaders_by_broker else "with more of them a key's records may move"
+        why = (
+            ""
+            if topic.leaders_by_broker
+            else "with more partitions, a key's records may go to another one"
+        )
         changes.append(Change(topic.name, PARTITIONS, "partitions", wanted, count, why=why))
     elif len(found.replicas) > topic.partitions and not topic.leaders_by_broker:  # a broker went
         changes.append(Change(topic.name, REFUSED, "partitions", wanted, count, None, *FEWER))

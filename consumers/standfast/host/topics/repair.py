@@ -33,7 +33,7 @@ COPYING = 20.0  # seconds to wait for new replicas; Kafka goes on filling them a
 def differences(desired: Desired, actual: Mapping[str, Actual]) -> list[Change]:
     """Return the repairs, and the topic for transactions if an application lacks it. Pure."""
     changes = [
-        Change(name, REPAIR, what, expected, found, why="an application created it so")
+        Change(name, REPAIR, what, expected, found, why="an application created it this way")
         for name, topic in sorted(actual.items())
         if desired.created.covers(name)
         for what, expected, found in desired.created.faults(

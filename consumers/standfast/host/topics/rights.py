@@ -61,7 +61,7 @@ def give(admin: AdminClient, desired: Desired, end: float) -> None:
             final = isinstance(error, KafkaException) and not error.args[0].retriable()
             if final or time.monotonic() > end:
                 who = (denied[0] if denied else free[0]).principal
-                raise Failure(who, f"cannot be given its rights: {words(error)}") from error
+                raise Failure(who, f"cannot create its ACLs: {words(error)}") from error
         time.sleep(PAUSE)
 
 
@@ -114,7 +114,9 @@ def close_tree(desired: Desired) -> None:
                 client.set_acls_async(path, rights).get(timeout=PATIENCE)
     except registered.errors() as error:
         why = str(error) or type(error).__name__
-        raise Unavailable("zookeeper", f"the top of its tree cannot be closed ({why})") from error
+        raise Unavailable(
+            "zookeeper", f"cannot restrict access to its root node ({why})"
+        ) from error
     finally:
         client.stop()
         client.close()
@@ -126,7 +128,7 @@ def _there(admin: AdminClient, desired: Desired) -> tuple[list[Grant], list[Quot
     try:
         return grants.there(admin, PATIENCE), quotas.there(desired.bootstrap, PATIENCE)
     except (KafkaException, OSError) as error:
-        raise Unavailable("kafka", f"what is allowed cannot be read ({words(error)})") from error
+        raise Unavailable("kafka", f"cannot read the ACLs ({words(error)})") from error
 
 
 def _users(desired: Desired) -> list[str]:
@@ -135,7 +137,7 @@ def _users(desired: Desired) -> list[str]:
     try:
         return passwords.there(desired.bootstrap, PATIENCE) if desired.passwords or removes else []
     except OSError as error:
-        raise Unavailable("kafka", f"who has a password cannot be read ({error})") from error
+        raise Unavailable("kafka", f"cannot list the users with a password ({error})") from error
 
 
 def _unwanted(desired: Desired, allowed: list[Grant], users: list[str]) -> list[surplus.Surplus]:

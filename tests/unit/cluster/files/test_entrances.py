@@ -8,27 +8,10 @@ from pathlib import Path
 import pytest
 
 from standfastctl.cluster.files.entrances import admitted, entrances, in_rules
-from standfastctl.cluster.files.render import FileSet, file_sets
-from standfastctl.cluster.model import Cluster, Firewall
+from standfastctl.cluster.files.render import file_sets
+from tests.unit.files_base import CONTROLLER, MONITOR, rules
 from tests.unit.inventory_base import loaded, problems
 from tests.unit.verify_base import ARTIFACTS, lab
-
-CONTROLLER, CLIENT, MONITOR, STRANGER = "10.0.9.4", "10.0.1.20", "10.0.8.5", "10.0.0.99"
-WALL = Firewall(
-    controllers=("10.0.9.0/24",),
-    clients=("10.0.1.0/24", "10.0.1.20"),  # one inside the other: nftables refuses such
-    ssh_ports=(22, 2222),
-    also={"9100": (MONITOR,), "161/udp": ("fd00::/64", MONITOR)},
-)
-
-
-def rules(cluster: Cluster) -> str:
-    return wall(cluster).files["firewall.nft"]
-
-
-def wall(cluster: Cluster) -> FileSet:
-    sets = file_sets(replace(cluster, consumers={}), cluster.hosts["kafka1"], ARTIFACTS)
-    return next(s for s in sets if s.service == "firewall")
 
 
 def test_without_the_key_no_machine_gets_a_rule() -> None:

@@ -12,7 +12,7 @@ import pytest
 from standfastctl.cluster.files import readback, render, unitfile
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
-from tests.unit.cluster.files.test_render import sets_of
+from tests.unit.files_base import sets_of
 from tests.unit.inventory_base import loaded
 
 WORDS = ["python3", "%Y", "${HOME}", "$HOME", r"\d+", 'a "b" c', "", ";", "it's", "-x=50%", "é"]

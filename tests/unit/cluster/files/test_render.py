@@ -19,19 +19,11 @@ from standfast.common.servers import local
 from standfast.host.alert import alert
 from standfast.host.guardian import guardian
 from standfast.host.topics import plan
-from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
+from standfastctl.cluster.files.render import Artifact
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.model import WITNESSED, Cluster
-
-ROOT = Path(__file__).resolve().parents[4]
-ARTIFACTS = Artifacts(
-    crypto=Artifact("/opt/standfast/crypto/fff"),
-    agent=Artifact("/opt/standfast/agent/eee"),
-    kafka=Artifact("/opt/standfast/kafka/aaa"),
-    zookeeper=Artifact("/opt/standfast/zookeeper/bbb"),
-    host=Artifact("/opt/standfast/host/ccc", link="/opt/standfast/host/current"),
-)
+from standfastctl.cluster.model import WITNESSED
+from tests.unit.files_base import ARTIFACTS, ROOT, sets_of
 
 
 @pytest.fixture
@@ -42,10 +34,6 @@ def inventory(tmp_path: Path) -> Path:
     path = tmp_path / "lab.yml"
     path.write_text(text.replace("build/lab/postgresql.password", str(tmp_path / "password")))
     return path
-
-
-def sets_of(cluster: Cluster, name: str, artifacts: Artifacts = ARTIFACTS) -> dict[str, FileSet]:
-    return {s.service: s for s in file_sets(cluster, cluster.machines[name], artifacts)}
 
 
 def test_every_kind_of_machine_gets_its_services(inventory: Path) -> None:

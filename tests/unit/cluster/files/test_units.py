@@ -12,7 +12,7 @@ import pytest
 from standfastctl.cluster.files.unitfile import differences, directives
 from standfastctl.cluster.health.services import EXPOSURE, class_data, exposed, native_crypto
 from standfastctl.cluster.model import Firewall
-from tests.unit.cluster.files.test_entrances import wall
+from tests.unit.files_base import wall
 from tests.unit.verify_base import lab, sets
 
 ANALYZE = "systemd-analyze"

@@ -17,7 +17,7 @@ from standfastctl.cluster.observed.look_at import WALL
 from standfastctl.cluster.observed.seen import FirewallSeen, MachineSeen, Snapshot
 from standfastctl.cluster.plan.plan import plan
 from tests.unit import snapshots_base as captured
-from tests.unit.cluster.files.test_entrances import wall
+from tests.unit.files_base import wall
 from tests.unit.network_base import alone
 from tests.unit.verify_base import lab, machine, registry, sets, topics
 
@@ -53,7 +53,7 @@ def said(seen: FirewallSeen) -> str:
         ("true", ""),
         ("nft add element inet standfast refused '{ 10.0.0.99 . 22 }'", ""),
         ("nft add table inet site", ""),
-        ("nft flush ruleset", "rules that let in who is declared"),
+        ("nft flush ruleset", "rules that admit the inventory's addresses"),
         ("nft insert rule inet standfast input accept", "accept"),
         ("nft flush chain inet standfast input", 'iifname "lo" accept'),
     ],
@@ -72,7 +72,7 @@ def test_another_firewall_is_said_with_what_to_do() -> None:
     seen = machine(firewall=FirewallSeen("rules", "rules", True, ("ufw",)))
     (found,) = other_firewalls(lab(), seen)
     assert found.what == "ufw"
-    assert found.look == "a packet must pass it too: ufw allow 9092,2181,2888,3888,9140/tcp"
+    assert found.look == "it must admit the traffic too: ufw allow 9092,2181,2888,3888,9140/tcp"
     assert other_firewalls(lab(), machine()) == []
 
 
@@ -88,9 +88,7 @@ def mended(seen: MachineSeen, *more: FileSet) -> list[str]:
 def test_a_plan_tells_what_a_deploy_does_about_the_rules() -> None:
     there = machine().links | {WALL: "/etc/standfast/firewall/current/standfast-firewall.service"}
     assert mended(machine()) == []
-    assert mended(machine(links=there)) == ["the firewall: is taken away, the inventory has none"]
+    assert mended(machine(links=there)) == ["firewall: remove it, since the inventory has none"]
     held, gone = FirewallSeen("rules", "rules", True), FirewallSeen("", "rules", True)
     assert mended(machine(links=there, firewall=held), WANTED) == []
-    assert mended(machine(links=there, firewall=gone), WANTED) == [
-        "the firewall: its rules are loaded"
-    ]
+    assert mended(machine(links=there, firewall=gone), WANTED) == ["firewall: load its rules"]

@@ -11,12 +11,20 @@ from pathlib import Path
 
 import pytest
 
+from standfastctl.cluster.files import unitfile
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.files.render import fingerprint
 from standfastctl.cluster.health import machines as machine_health
 from standfastctl.cluster.health import services as service_health
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.observed.seen import FileSeen, FolderSeen, Listener, MachineSeen, Sysctl
+from standfastctl.cluster.observed.seen import (
+    ClockSeen,
+    FileSeen,
+    FolderSeen,
+    Listener,
+    MachineSeen,
+    Sysctl,
+)
 from standfastctl.queries import look
 from standfastctl.verify import machines
 from tests.unit.verify_base import ARTIFACTS, GB, lab, machine, sets
@@ -111,7 +119,11 @@ BROKEN: list[tuple[str, MachineSeen, str]] = [
     ("supervised", with_unit("consumer-collector.service", WatchdogUSec="0"), "WatchdogSec=10 s"),
     ("supervised", with_unit("consumer-collector.service", WatchdogSignal="6"), "WatchdogSignal=9"),
     ("supervised", with_unit(OOMScoreAdjust="0"), "OOMScoreAdjust=-900, found 0"),
-    ("supervised", with_unit(NeedDaemonReload="yes"), "its file has changed since"),
+    (
+        "supervised",
+        with_unit(NeedDaemonReload="yes"),
+        "a unit file that changed since it was loaded",
+    ),
     ("supervised", with_unit(LoadState="not-found"), "a unit that systemd knows"),
     ("current", with_set(running="0ld"), "stale: staged "),
     ("current", with_set(running=None), "running none"),
@@ -141,7 +153,7 @@ BROKEN: list[tuple[str, MachineSeen, str]] = [
     ("owned", machine(folders={}), "no such directory"),
     ("owned", machine(folders={DATA: FolderSeen("root", 0o750)}), "found root 0750"),
     ("owned", machine(folders={DATA: FolderSeen("kafka", 0o755)}), "found kafka 0755"),
-    ("unpacked", machine(whole=frozenset()), "/opt/standfast/kafka/k: expected unpacked"),
+    ("unpacked", machine(whole=frozenset()), "/opt/standfast/kafka/k: expected a fully unpacked"),
     ("versions", machine(python="3.9"), "python3: expected Python 3.11 or newer, found 3.9"),
     ("versions", machine(java={"kafka.service": "11.0.2"}), "Java 17 or newer, found 11.0.2"),
     ("versions", machine(java={"kafka.service": "1.8.0_402"}), "found 1.8.0_402"),
@@ -152,12 +164,12 @@ BROKEN: list[tuple[str, MachineSeen, str]] = [
     ("large_enough", with_disk(size=3 * GB), "expected 4 GB, as declared, found 3 GB"),
     ("large_enough", machine(disks={}), "expected a directory"),
     ("room", with_disk(free=GB // 10, used=0), "room for 750 MB: 15 x 50 MB"),
-    ("room", with_disk(free=GB // 4, used=4 * GB), "at least 500 MB free (a tenth), found 250 MB"),
+    ("room", with_disk(free=GB // 4, used=4 * GB), "at least 500 MB free (10%), found 250 MB"),
     ("file_system", with_disk(kind="btrfs"), "found btrfs"),
     ("file_system", with_disk(options=("rw", "nobarrier")), "mounted with nobarrier"),
     ("file_system", with_disk(options=("rw", "data=writeback")), "mounted with data=writeback"),
     ("file_system", with_disk(kind="overlay"), "found overlay"),
-    ("ports", machine(listeners=()), "198.18.0.11:9092: expected kafka.service, found nobody"),
+    ("ports", machine(listeners=()), "198.18.0.11:9092: expected kafka.service, found no listener"),
     (
         "ports",
         machine(listeners=(*LISTENERS, Listener("*", 9999, "java", 101))),
@@ -239,7 +251,7 @@ def test_what_a_directory_takes_of_its_disk_is_counted(tmp_path: Path) -> None:
 
 def test_a_leader_must_listen_for_its_followers() -> None:
     found = machine_health.ports(lab(), lab().voters["kafka1"], True, machine())
-    assert "198.18.0.11:2888: expected zookeeper.service, found nobody listens" in said(found)
+    assert "198.18.0.11:2888: expected zookeeper.service, found no listener" in said(found)
 
 
 CONTAINER = {"container": "systemd-nspawn", "may_raise_limits": False, "most_open_files": 20000}
@@ -318,3 +330,46 @@ def test_automatic_reboots_are_asked_of_the_package_manager_that_is_there(
     assert (done.returncode, done.stderr) == (0, "")
     said = [one.found for one in machine_health.unattended(done.stdout)] if done.stdout else None
     assert said == found
+
+
+def clocks(**offsets: float) -> dict[str, ClockSeen]:
+    return {name: ClockSeen(offset, 0.02) for name, offset in offsets.items()}
+
+
+def test_clocks_that_agree_have_no_finding() -> None:
+    assert machine_health.clock("a", clocks(a=0.3, b=-0.1, c=0.0)) == []
+
+
+def test_a_clock_that_is_off_is_seen() -> None:
+    seen = clocks(a=0.7, b=0.0, c=0.0)
+    assert "+0.70 s off the control node" in said(machine_health.clock("a", seen))
+    assert machine_health.clock("b", seen) == []
+
+
+def test_two_clocks_that_drift_apart_are_seen_though_each_is_near_the_controllers() -> None:
+    seen = clocks(a=0.45, b=-0.3, c=-0.3)
+    assert "off the other machines" in said(machine_health.clock("a", seen))
+
+
+def test_a_controller_with_a_wrong_clock_is_told_so() -> None:
+    seen = clocks(a=-3600.0, b=-3600.1, c=-3599.9)
+    assert "the control node's clock" in said(machine_health.clock("a", seen))
+
+
+def test_a_connection_too_slow_to_measure_a_clock_is_no_pass() -> None:
+    assert machine_health.clock("a", {"a": ClockSeen(0.0, 0.9)})
+
+
+@pytest.mark.parametrize(
+    ("span", "seconds"),
+    [
+        ("600", 600),
+        ("2s", 2),
+        ("1min 30s", 90),
+        ("100ms", 0.1),
+        ("0", 0),
+        ("infinity", float("inf")),
+    ],
+)
+def test_systemds_time_spans_are_read(span: str, seconds: float) -> None:
+    assert unitfile.seconds(span) == pytest.approx(seconds)

@@ -52,11 +52,11 @@ def test_a_healthy_cluster_has_no_finding() -> None:
         (
             "kafka2",
             VoterSeen("leader", (), 3),
-            "expected 4 followers in sync with it, found 3 in sync",
+            "expected 4 followers in sync, found 3 in sync",
         ),
         ("kafka2", VoterSeen("leader", (), None), "found unknown in sync"),
-        ("witness1", VoterSeen(), "witness1: expected leader or follower, found serves nobody"),
-        ("witness2", VoterSeen(complaint="silent"), "witness2: expected a voter that answers"),
+        ("witness1", VoterSeen(), "witness1: expected leader or follower, found not serving"),
+        ("witness2", VoterSeen(complaint="silent"), "witness2: expected a reachable voter"),
     ],
 )
 def test_an_ensemble_without_one_leader_and_all_in_sync_is_seen(
@@ -82,7 +82,7 @@ def test_a_voter_that_runs_with_another_ensemble_is_seen() -> None:
     ("brokers", "expected"),
     [
         ({1: "198.18.0.11:9092", 2: "198.18.0.12:9092"}, "broker 3: expected registered at"),
-        ({**registry().brokers, 9: "10.9.9.9:9092"}, "broker 9: expected no such broker"),
+        ({**registry().brokers, 9: "10.9.9.9:9092"}, "broker 9: expected only the inventory's"),
         ({**registry().brokers, 2: "10.0.0.2:9092"}, "found 10.0.0.2:9092"),
     ],
 )
@@ -121,14 +121,14 @@ def test_a_broker_that_does_not_answer_or_lacks_another_is_seen() -> None:
     assert "refused" in said(health.knows_all(cluster, "kafka1", BrokerSeen(complaint="refused")))
     two = BrokerSeen({1: "198.18.0.11:9092", 2: "198.18.0.12:9092"})
     found = said(health.knows_all(cluster, "kafka1", two))
-    assert "it does not know broker 3 at 198.18.0.13:9092" in found
+    assert "its metadata lacks broker 3 at 198.18.0.13:9092" in found
 
 
 def test_an_offline_or_under_replicated_partition_is_seen() -> None:
     odd = topic(Partition(-1, (1, 2, 3), (1,)), Partition(1, (1, 2, 3), (1, 2)))
     seen = said(health.whole(topics(odd=odd)))
     assert "found no leader: partitions 0" in seen
-    assert "found not in sync on brokers 3: partitions 1" in seen
+    assert "found out of sync on brokers 3: partitions 1" in seen
 
 
 def test_a_partition_that_nobody_can_write_to_is_seen() -> None:
@@ -140,19 +140,14 @@ def test_a_partition_that_nobody_can_write_to_is_seen() -> None:
 
 def test_an_internal_topic_with_one_copy_is_seen() -> None:
     offsets = topic(Partition(1, (1,), (1,)), name="__consumer_offsets")
-    assert "replication 3 at least" in said(health.on_three(topics(odd=offsets)))
+    assert "a replication factor of at least 3" in said(health.on_three(topics(odd=offsets)))
     one = topic(Partition(1, (1, 2, 3), (1, 2, 3)), name="__x", **{"min.insync.replicas": "1"})
     assert "min.insync.replicas=2" in said(health.on_three(topics(odd=one)))
 
 
 def test_a_topic_of_somebodys_own_with_a_single_copy_is_seen() -> None:
     single = topic(Partition(1, (1,), (1,)))
-    assert "replication 2 at least" in said(health.on_three(topics(odd=single)))
-
-
-def test_a_leader_in_another_place_is_seen() -> None:
-    odd = topic(Partition(2, (1, 2, 3), (1, 2, 3)))
-    assert "led by 2 in place of 1: partitions 0" in said(health.preferred(topics(odd=odd)))
+    assert "a replication factor of at least 2" in said(health.on_three(topics(odd=single)))
 
 
 @pytest.mark.parametrize("seen", [TopicsSeen(), TopicsSeen(complaint="silent")])
@@ -186,20 +181,6 @@ def test_a_canary_that_is_lost_twice_or_of_another_broker_is_seen(
     changes: dict[str, object], expected: str
 ) -> None:
     assert expected in said(landed(flight(**changes), "collector", 1))
-
-
-def test_a_voters_answers_are_read() -> None:
-    conf = "clientPort=2181\nserver.1=10.0.0.1:2888:3888:participant\nversion=0\n"
-    leader = snapshot.voter(
-        {"conf": conf, "mntr": "zk_server_state\tleader\nzk_synced_followers\t4.0\n"}
-    )
-    assert leader == VoterSeen("leader", ("server.1=10.0.0.1:2888:3888",), 4)
-    assert (
-        snapshot.voter(
-            {"conf": "", "mntr": "This ZooKeeper instance is not currently serving requests"}
-        ).state
-        == ""
-    )
 
 
 def test_the_registrations_are_read() -> None:

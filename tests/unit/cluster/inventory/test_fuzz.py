@@ -19,7 +19,7 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Script
 from standfastctl.cluster.problems import InventoryError
 from standfastctl.cluster.settings.catalogue import names
-from tests.unit.cluster.files.test_render import sets_of
+from tests.unit.files_base import sets_of
 from tests.unit.inventory_base import BASE, write
 
 EXAMPLES = int(os.environ.get("FUZZ", "200"))

@@ -39,7 +39,11 @@ def step(name):
 
 
 def about_replicas(findings):
-    return [str(one) for one in findings if one.what == "t" or "in sync with every" in str(one)]
+    return [
+        str(one)
+        for one in findings
+        if one.what == "t" or "expected all replicas in sync" in str(one)
+    ]
 
 
 @pytest.mark.parametrize(("threads", "ill"), [(4, []), (3, ["kafka3"]), (0, [])])

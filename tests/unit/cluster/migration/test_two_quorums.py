@@ -66,7 +66,7 @@ def test_each_quorums_own_leader_restarts_last(move):
 def test_the_status_names_a_voter_of_the_second_quorum_unless_its_machine_is_down(move):
     ill, up = seen(move, "kafka2"), SimpleNamespace(away=())
     (found,) = causes.beside(at(move), ill, up)
-    assert found.what.startswith(f"{at(move).beside.quorum.title} does not serve on kafka2,")
+    assert found.what.startswith(f"{at(move).beside.quorum.title} is not serving on kafka2,")
     assert causes.beside(at(move), seen(move), up) == []
     assert causes.beside(at(move), ill, SimpleNamespace(away=("kafka2",))) == []
 
@@ -82,7 +82,7 @@ def test_the_status_notes_the_machines_stage_whatever_this_control_node_knows():
     for cluster in (zookeeper, at(COPY)):
         (found,) = noted(cluster, MOVED)
         assert phases.named(MOVED) in found.what
-        assert "may ask the wrong quorum" in found.what
+        assert "may query the wrong quorum" in found.what
 
 
 @pytest.mark.parametrize("move", phases.CHANGES, ids=phases.named)

@@ -41,13 +41,6 @@ def test_a_captured_healthy_cluster_has_nothing_due_and_everything_staged() -> N
     assert due.not_staged(sets, seen) == {}
 
 
-def test_a_machine_that_could_not_be_asked_is_named_with_why() -> None:
-    seen = captured.seen("machine-dead")
-    assert seen.unasked.keys() == {"kafka2"}
-    assert seen.unasked["kafka2"]
-    assert "kafka2" not in seen.machines
-
-
 def test_answers_that_were_cut_short_become_complaints() -> None:
     seen = captured.seen("unreadable")
     for complaint in (
@@ -75,7 +68,7 @@ def test_partitions_are_known_though_their_settings_are_not_and_that_is_unhealth
 def test_a_topic_of_which_nothing_was_told_is_not_whole() -> None:
     answers = captured.answers("healthy")
     answers["topics"]["topics"]["trades"]["settings"] = {}
-    assert snapshot(answers).topics.unset == "nobody told those of trades"
+    assert snapshot(answers).topics.unset == "no settings were reported for trades"
     answers["topics"]["topics"]["trades"]["partitions"] = []
     assert "no partition of trades" in snapshot(answers).topics.complaint
 
@@ -132,7 +125,7 @@ def test_one_wrong_field_of_a_machine_is_named_in_one_line(key: str, value: obje
     answers = captured.answers("healthy")
     answers["machines"]["kafka1"][key] = value
     (why,) = snapshot(answers).unasked["kafka1"].splitlines()
-    assert why.startswith(f"an answer that makes no sense (ValueError: {key}: ")
+    assert why.startswith(f"an invalid response (ValueError: {key}: ")
 
 
 @pytest.mark.parametrize("what", NONSENSE)

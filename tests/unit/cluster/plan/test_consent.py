@@ -9,7 +9,6 @@ from pyinfra.api.exceptions import DeployError
 from roles.consent import require
 from standfast.common.servers.grants import Grant
 from standfast.host.topics import plan as topics
-from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.model import Firewall
 from standfastctl.cluster.observed.seen import TopicSeen, TopicsSeen
 from standfastctl.cluster.plan import consent
@@ -17,24 +16,11 @@ from standfastctl.cluster.plan.deployed import Deployed, removed
 from standfastctl.cluster.plan.plan import plan
 from standfastctl.cluster.settings.legal import wrong_value
 from standfastctl.cluster.settings.values import broker_settings
-from tests.unit.cluster.plan.test_plan import lab_with, seen
+from tests.unit.cluster.plan.plan_base import LAB, lab_with, running, seen, sets
 from tests.unit.inventory_base import loaded, problems
-from tests.unit.verify_base import ARTIFACTS, machine, set_seen
+from tests.unit.verify_base import machine
 
-LAB = replace(lab_with()[0], consumers={})
 LONG = replace(LAB, promise=replace(LAB.promise, retention_days=30))
-
-
-def sets(cluster):
-    return {"kafka1": file_sets(cluster, cluster.hosts["kafka1"], ARTIFACTS)}
-
-
-def running(cluster, *peers):
-    return {
-        "kafka1": machine(
-            sets={s.service: set_seen(s) for s in sets(cluster)["kafka1"]}, peers=peers
-        )
-    }
 
 
 def names(old, new, *peers, live=None):
@@ -108,7 +94,9 @@ def test_a_plan_names_the_topics_and_consumers_that_the_inventory_dropped():
     snapshot = replace(snapshot, topics=TopicsSeen(there))
     topic, consumer = (n for n in plan(LAB, lab_with()[1], snapshot, []).notes if "is not in" in n)
     assert topic == "topic dropped is not in the inventory: it keeps its records and settings"
-    assert consumer.startswith("kafka1: consumer-gone.service is not in the inventory, and stays")
+    assert consumer.startswith(
+        "kafka1: consumer-gone.service is not in the inventory, and is left alone"
+    )
 
 
 def test_a_port_at_which_a_client_is_connected_is_not_closed():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import cache
 from unittest.mock import MagicMock
 
 import pytest
@@ -12,8 +11,6 @@ from standfast.common.kraft.image import Image
 from standfast.common.kraft.records import Record, decode
 from standfast.host.on_disk.format import FEATURES, METADATA_VERSION
 from standfastctl.archives import servers
-from standfastctl.cluster.files.render import file_sets
-from standfastctl.cluster.model import Controller
 from standfastctl.cluster.observed.seen import Registry, Snapshot, TopicsSeen
 from standfastctl.cluster.plan import metadata_version
 from standfastctl.cluster.plan.plan import plan
@@ -21,29 +18,9 @@ from standfastctl.cluster.settings.protocol import FIRST, LEVELS, SHIPPED, newes
 from standfastctl.cluster.status.notes import metadata_pinned
 from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks.roll import finalize, roll
-from tests.unit import kraft_lab_base
-from tests.unit.cluster.plan.test_upgrade import archives
-from tests.unit.verify_base import set_seen
+from tests.unit.cluster.plan.versions_base import NEW, OLD, asked, running
 
-OLD, NEW = "4.3.2", "4.4.0"
 KEY = "controller.metadata_version"
-
-
-@cache
-def asked(archive, version=""):
-    """The lab with one witness, which is enough here, and its sets."""
-    lab = kraft_lab_base.lab()
-    nodes = {"hosts": {"kafka1": lab.hosts["kafka1"]}}
-    nodes["witnesses"] = {"witness1": lab.witnesses["witness1"]}
-    cluster = replace(lab, controller=Controller(metadata_version=version), **nodes)
-    return cluster, {n: file_sets(cluster, m, archives(archive)) for n, m in cluster.nodes.items()}
-
-
-def running(archive, version=""):
-    return {
-        name: replace(kraft_lab_base.machine(name), sets={s.service: set_seen(s) for s in of})
-        for name, of in asked(archive, version)[1].items()
-    }
 
 
 def seen(there, level):
@@ -94,12 +71,12 @@ def test_another_archive_restarts_both_kinds_of_server_and_raises_nothing(old, n
 
 
 def test_between_the_rolls_the_way_back_is_open_and_the_second_closes_it_without_a_restart():
-    stands = "run Kafka 4.4 with metadata version 4.3: the way back to Kafka 4.3 is open"
+    stands = "run Kafka 4.4 with metadata version 4.3: a downgrade to Kafka 4.3 is still possible"
     found = planned(running(NEW), 30, NEW)
-    assert found.notes == (f"the servers {stands}; a newer {KEY} closes it",)
+    assert found.notes == (f"the servers {stands}; a newer {KEY} finalizes the upgrade",)
     assert not found.steps
     found = planned(running(NEW), 30, NEW, "4.4")
-    assert found.notes == (f"the servers {stands}; the next roll closes it",)
+    assert found.notes == (f"the servers {stands}; the next roll finalizes the upgrade",)
     assert not found.refused and raised(found) == ["metadata.version: 4.3 -> 4.4"]
     assert {step.kind for step in found.steps} == {"apply"}
 
@@ -115,12 +92,12 @@ def test_the_version_is_refused_while_a_machine_has_the_old_kafka_or_is_down(lat
     there = running(NEW) | {late: running(OLD)[late]}
     (found,) = planned(there, 30, NEW, "4.4").refused
     assert (found.what, found.hosts) == (KEY, (late,))
-    assert "its Kafka 4.3 does not know that yet" in found.why
-    assert 'write "4.3"' in found.instead
+    assert "its Kafka 4.3 does not support that version" in found.why
+    assert 'set "4.3"' in found.instead
     assert not planned(there, 30, NEW, "4.3").refused
     del there[late]
     (found,) = planned(there, 30, NEW, "4.4").refused
-    assert found.hosts == (late,) and "is not known" in found.why
+    assert found.hosts == (late,) and "is unknown" in found.why
 
 
 @pytest.mark.parametrize(
@@ -156,7 +133,7 @@ def test_the_status_reminds_only_of_a_version_that_the_inventory_names():
     def noted(version, level):
         return metadata_pinned(asked(NEW, version)[0], seen(running(NEW, version), level))
 
-    assert "the way back to Kafka 4.3 is open" in noted("4.3", 30)[0].what
+    assert "a downgrade to Kafka 4.3 is still possible" in noted("4.3", 30)[0].what
     assert noted("", 30) == noted("4.4", 33) == []
 
 
@@ -202,6 +179,6 @@ def test_no_other_roll_raises_it(ended, monkeypatch):
     assert ended(there, 30, "4.4", lab=None) == 1
     with pytest.raises(RefusedError, match=r"stays below 4\.4: kafka1: its Kafka 4\.3"):
         ended(there | {"kafka1": running(OLD)["kafka1"]}, 30, "4.4")
-    with pytest.raises(RemoteError, match="the metadata version is not known"):
+    with pytest.raises(RemoteError, match="the metadata version is unknown"):
         ended(there, None, "4.4")
     ended.sent.assert_not_called()

@@ -48,10 +48,10 @@ def unit(load: str) -> dict[str, dict[str, str]]:
 
 
 FOUND: dict[str, tuple[dict[str, Any], str]] = {
-    "a unit made by hand": ({"units": unit("loaded")}, "kafka.service: somebody else's -> Stand"),
+    "a unit made by hand": ({"units": unit("loaded")}, "kafka.service: not Standfast's -> Stand"),
     "a unit that is kept from starting": (
         {"units": unit("masked"), "links": {KAFKA: "/dev/null"}},
-        "kafka.service: somebody else's",
+        "kafka.service: not Standfast's",
     ),
     "another program at a port": (
         {"listeners": (Listener("*", 9092, "java", 7),)},
@@ -95,7 +95,7 @@ def test_a_program_at_the_external_port_is_refused_beside_a_broker_that_runs() -
         seen = replace(running, listeners=(Listener("*", port, "nginx", pid),))
         return [r.instead for r in occupied.refusals(cluster, {"kafka1": []}, {"kafka1": seen})]
 
-    assert said(cluster, 7) == ["name another port as ports.kafka_external"]
+    assert said(cluster, 7) == ["set another port in ports.kafka_external"]
     assert said(cluster, own) == said(lab(), 7) == []
 
 

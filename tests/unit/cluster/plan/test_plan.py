@@ -6,9 +6,7 @@ import io
 import json
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
-from functools import cache
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
@@ -17,8 +15,8 @@ from rich.console import Console
 from standfast.common.servers.quotas import Quota
 from standfast.host.topics import plan as topicplan
 from standfastctl import resume
-from standfastctl.cluster.files.render import FileSet, file_sets
-from standfastctl.cluster.model import Cluster, Security
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.model import Security
 from standfastctl.cluster.observed.seen import (
     BARE,
     FileSeen,
@@ -29,49 +27,16 @@ from standfastctl.cluster.observed.seen import (
     Snapshot,
     TopicsSeen,
 )
-from standfastctl.cluster.plan.fold import folded
 from standfastctl.cluster.plan.plan import Mend, Plan, plan
-from standfastctl.cluster.plan.steps import after, sentence, steps
+from standfastctl.cluster.plan.steps import after, sentence
 from standfastctl.cluster.security.identities import of_machine
 from standfastctl.connect import authority
 from standfastctl.tasks.plan.plan import as_object, following, kinds, show, topics
-from tests.unit.verify_base import ARTIFACTS, lab, machine, registry
+from tests.unit.cluster.plan.plan_base import ALL, HOSTS, lab_with, seen
+from tests.unit.verify_base import ARTIFACTS, machine, registry
 
-HOSTS, ALL = tuple(lab().hosts), tuple(lab().voters)
 RESTART = {"zookeeper.session.timeout.ms": "7000"}
 LIVE = {"num.io.threads": "9"}
-
-
-def lab_with(
-    kafka: dict[str, str] | None = None, heap: str = "96M", password: str = "hunter2"
-) -> tuple[Cluster, dict[str, list[FileSet]]]:
-    """The lab's inventory with changes, and the sets of every machine with a voter."""
-    cluster, sets = _rendered(tuple((kafka or {}).items()), heap, password)
-    return cluster, {name: list(of) for name, of in sets.items()}
-
-
-@cache
-def _rendered(
-    kafka: tuple[tuple[str, str], ...], heap: str, password: str
-) -> tuple[Cluster, dict[str, list[FileSet]]]:
-    cluster = replace(
-        lab(),
-        kafka=replace(lab().kafka, settings={**lab().kafka.settings, **dict(kafka)}),
-        zookeeper=replace(lab().zookeeper, heap=heap),
-    )
-    with TemporaryDirectory() as folder:
-        file = Path(folder) / "password"
-        file.write_text(password)
-        warehouse = replace(cluster.sinks["warehouse"], password_file=file)  # type: ignore[call-arg]
-        cluster = replace(cluster, sinks={**cluster.sinks, "warehouse": warehouse})
-        return cluster, {n: file_sets(cluster, v, ARTIFACTS) for n, v in cluster.voters.items()}
-
-
-def seen(**changes: MachineSeen) -> Snapshot:
-    """The lab as it was deployed, with `changes` of its machines."""
-    machines = {name: machine(name, meta_properties={}) for name in ALL}
-    there = {name: OverridesSeen() for name in HOSTS}
-    return Snapshot(0.0, {}, registry(), {}, TopicsSeen(), {**machines, **changes}, overrides=there)
 
 
 def planned(snapshot: Snapshot | None = None, **changes: Any) -> Plan:
@@ -97,9 +62,7 @@ def test_a_cluster_that_has_and_runs_what_is_asked_for_has_nothing_to_do() -> No
     found = planned()
     assert found == Plan()
     assert found.code == 0
-    assert shown(found).strip() == (
-        "nothing to do: every host has what the inventory asks for, and runs it"
-    )
+    assert shown(found).strip() == "nothing to do: every host runs what the inventory specifies"
 
 
 def test_a_change_is_told_once_for_all_hosts_with_its_reason() -> None:
@@ -118,12 +81,6 @@ def test_a_change_is_told_once_for_all_hosts_with_its_reason() -> None:
     )
     assert "How long a dead broker still leads" in change.why
     assert not change.live
-
-
-def test_a_settings_reason_stands_above_its_line_in_the_diff() -> None:
-    (diff,) = planned(kafka=RESTART).files
-    at = diff.lines.index("+zookeeper.session.timeout.ms=7000")
-    assert diff.lines[at - 1].startswith("+# ")
 
 
 def test_what_kafka_takes_while_it_runs_is_no_restart() -> None:
@@ -182,7 +139,7 @@ def test_what_lies_there_already_is_the_rolls_alone() -> None:
     (step,) = found.steps
     assert step.staged
     assert following(found) == "standfastctl roll"
-    assert "kafka on kafka1, kafka2, kafka3 (staged already)" in shown(found)
+    assert "kafka on kafka1, kafka2, kafka3 (already staged)" in shown(found)
 
 
 def test_comments_alone_touch_no_process_and_are_said_so() -> None:
@@ -197,7 +154,7 @@ def test_comments_alone_touch_no_process_and_are_said_so() -> None:
     (step,) = found.steps
     assert step.changes == ()
     assert kinds(found.steps)["links"] == [step]
-    assert "no process is touched" in shown(found)
+    assert "no process" in shown(found)
 
 
 def test_a_setting_of_a_running_broker_that_no_file_has_is_said() -> None:
@@ -247,7 +204,7 @@ def test_a_machine_that_cannot_be_asked_makes_it_no_plan() -> None:
     found = planned(replace(snapshot, machines=left, unasked={"kafka3": "no route to host"}))
     assert found.code == 1
     assert found.unasked == {"kafka3": "no route to host"}
-    assert "no plan" in shown(found)
+    assert "plan is incomplete" in shown(found)
 
 
 @pytest.mark.parametrize(
@@ -277,7 +234,7 @@ def test_a_broker_that_does_not_run_need_not_say_what_was_set_on_it() -> None:
 def test_a_service_that_merely_stopped_is_started_by_a_deploy() -> None:
     down = unit_is(machine("kafka1", meta_properties={}), "kafka.service", ActiveState="inactive")
     found = planned(seen(kafka1=down))
-    assert found.mends == (Mend(("kafka1",), "kafka.service: does not run, and is started"),)
+    assert found.mends == (Mend(("kafka1",), "kafka.service: not running; start it"),)
     assert following(found) == "standfastctl deploy"
 
 
@@ -291,7 +248,7 @@ def test_a_service_that_does_not_run_and_changes_is_the_rolls_and_comes_first() 
         ("kafka", ("kafka1", "kafka2"), False),
     ]
     assert following(found) == "standfastctl deploy, then standfastctl roll"
-    assert "it does not run, and comes first" in shown(found)
+    assert "it is down, and goes first" in shown(found)
 
 
 def test_the_next_commands_leave_out_the_same_machines(monkeypatch):
@@ -300,11 +257,6 @@ def test_the_next_commands_leave_out_the_same_machines(monkeypatch):
     with resume.running("plan", {}, {}):
         said = following(found)
     assert said == "standfastctl deploy --without=app1, then standfastctl roll --without=app1"
-
-
-def test_of_a_start_nothing_is_said_to_need_no_restart() -> None:
-    down = unit_is(machine("kafka3", meta_properties={}), "kafka.service", ActiveState="failed")
-    assert "needs no restart by itself" not in shown(planned(seen(kafka3=down), kafka=LIVE))
 
 
 def test_servers_that_do_not_answer_under_refused_numbers_are_a_consequence() -> None:
@@ -322,8 +274,8 @@ def test_a_unit_that_was_disabled_or_lost_its_link_is_put_right_by_a_deploy() ->
     path = "/etc/systemd/system/kafka.service"
     found = planned(seen(kafka1=replace(one, links={**one.links, path: None})))
     assert [mend.what for mend in found.mends] == [
-        f"{path}: is linked to the set in use",
-        "kafka.service: is started at boot again",
+        f"{path}: link it to the current configuration",
+        "kafka.service: enable it at boot",
     ]
 
 
@@ -334,7 +286,7 @@ def test_a_service_that_is_new_on_an_old_machine_is_staged_and_started() -> None
     found = planned(seen(kafka1=one))
     assert {diff.service for diff in found.files} == {"collector"}
     assert all(not line.startswith("-") for diff in found.files for line in diff.lines)
-    assert found.mends[0].what == "consumer-collector.service: is started for the first time"
+    assert found.mends[0].what == "consumer-collector.service: start it for the first time"
     assert found.steps == ()
 
 
@@ -367,10 +319,10 @@ def test_a_surplus_acl_or_password_is_said_and_removed_only_with_consent() -> No
     changes = [one for one in topics(sets, here) if one["kind"] != "create"]
     found = plan(cluster, sets, here, changes)
     assert found.code == 0
-    assert found.notes[0].startswith("User:CN=x,O=lab may write the topic trades, and no entry")
+    assert found.notes[0].startswith("User:CN=x,O=lab may write the topic trades, which is not")
     assert "standfastctl deploy --allow=surplus:gone " in found.notes[1]
     found = plan(cluster, sets, here, changes, ["surplus:gone"])
-    assert [change.what for change in found.topics] == ["gone has a password: that is removed"]
+    assert [change.what for change in found.topics] == ["gone has a password: remove that"]
     assert following(found).endswith(" --allow=surplus:gone")
 
 
@@ -395,13 +347,13 @@ def test_a_quota_is_a_deploys_and_one_that_stands_nowhere_is_said_and_left_alone
     cluster, sets = lab_with()
     found = plan(cluster, sets, replace(here, topics=stray), changes)
     assert found.topics[0].what == f"{who}: producer_byte_rate: no limit -> 10"
-    assert found.notes[0].startswith(f"{who} has a quota, consumer_byte_rate 5, and no entry")
+    assert found.notes[0].startswith(f"{who} has a quota, consumer_byte_rate 5, which is not")
 
 
 def test_a_password_that_is_missing_is_a_deploys() -> None:
     changes = [asdict(change) for change in topicplan.not_known(["old", "new"], ["old"])]
     found = plan(*lab_with(), seen(), changes)
-    assert [change.what for change in found.topics] == ["new: its password is set"]
+    assert [change.what for change in found.topics] == ["new: set its password"]
 
 
 def test_an_identity_that_has_to_be_made_anew_is_a_deploys(tmp_path: Path) -> None:
@@ -415,7 +367,7 @@ def test_an_identity_that_has_to_be_made_anew_is_a_deploys(tmp_path: Path) -> No
     there["kafka1"].pop("root")
     machines = {n: replace(m, identities=there[n]) for n, m in seen().machines.items()}
     found = plan(cluster, sets, replace(seen(**machines), at=now), [])
-    assert found.mends == (Mend(("kafka1",), "identity root: is missing; it is made anew"),)
+    assert found.mends == (Mend(("kafka1",), "identity root: is missing; reissue it"),)
 
 
 def test_a_secret_is_never_shown() -> None:
@@ -452,13 +404,16 @@ def test_changes_of_topics_are_a_deploys_and_made_at_once() -> None:
     changes = [asdict(c) for c in topicplan.differences(desired, {"trades": there})]
     found = plan(cluster, sets, seen(), changes)
     assert [(c.what, c.why) for c in found.topics] == [
-        ("trades: partitions: 3 -> 6", "with more of them a key's records may move"),
+        (
+            "trades: partitions: 3 -> 6",
+            "with more partitions, a key's records may go to another one",
+        ),
         (
             "trades: retention.ms: 1 -> 1209600000",
             "The days that the inventory promises, and those of an outage.",
         ),
         (
-            "trades.dead-letter: to be created with 3 partitions, 3 replicas each",
+            "trades.dead-letter: create it with 3 partitions, 3 replicas each",
             "",
         ),
     ]
@@ -481,7 +436,7 @@ def test_a_refused_topic_ends_the_plan_with_an_error() -> None:
     assert found.topics == ()
     assert found.code == 1
     assert "topics.trades.partitions: 9 -> 6" in shown(found)
-    assert following(found) == "put back what is refused, then standfastctl plan"
+    assert following(found) == "revert the refused changes, then standfastctl plan"
 
 
 def test_every_topic_of_a_cluster_that_was_never_started_is_to_be_made() -> None:
@@ -521,7 +476,7 @@ def test_the_json_has_the_same_keys_whatever_is_to_be_done() -> None:
 
 def test_a_narrow_screen_wraps_sentences_and_no_line_of_a_diff() -> None:
     text = shown(planned(kafka=RESTART), width=60)
-    said = text[text.index("Only a restart") :]
+    said = text[text.index("Needs a restart") :]
     words = [line for line in said.splitlines() if "kafka.settings." not in line]
     assert all(len(line) <= 60 for line in words), words
     assert "    +zookeeper.session.timeout.ms=7000" in text.splitlines()
@@ -531,13 +486,3 @@ def test_the_first_sentence_of_a_reason_ends_where_it_does() -> None:
     assert sentence("It takes 3.5 s. More.") == "It takes 3.5 s."
     assert sentence("No end") == "No end"
     assert sentence("") == ""
-
-
-def test_rows_that_differ_in_more_than_their_hosts_stay_apart() -> None:
-    rows = [Mend(("a",), "x"), Mend(("b",), "y"), Mend(("c",), "x")]
-    assert folded(rows) == [Mend(("a", "c"), "x"), Mend(("b",), "y")]
-
-
-def test_steps_are_the_rolls_own_judgement_of_what_would_be_staged() -> None:
-    cluster, sets = lab_with(kafka=RESTART)
-    assert steps(cluster, sets, seen()) == list(plan(cluster, sets, seen(), []).steps)

@@ -18,8 +18,8 @@ from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.grants import grants
 from standfastctl.cluster.security.identities import of_machine
 from standfastctl.tasks import deploy as deploys
-from tests.unit.cluster.plan.test_plan import lab_with, seen
-from tests.unit.roles.test_monitor import shell
+from tests.unit.cluster.plan.plan_base import lab_with, seen
+from tests.unit.system_base import shell
 from tests.unit.verify_base import ARTIFACTS, machine, set_seen
 
 LAB = replace(lab_with()[0], consumers={})
@@ -122,9 +122,7 @@ def test_a_plan_says_that_the_deploy_restarts_a_changed_relay():
     assert planned(LAB, deployed(LAB)) == Plan()
     found = planned(with_app1(spool=2 * 10**9), deployed(LAB))
     assert [(diff.hosts, diff.file) for diff in found.files] == [(("app1",), RELAY_UNIT)]
-    assert [m.what for m in found.mends] == [
-        f"{RELAY_UNIT}: is restarted at once, with its new files"
-    ]
+    assert [m.what for m in found.mends] == [f"{RELAY_UNIT}: restart now, with its new files"]
     assert found.steps == ()
 
 

@@ -11,6 +11,7 @@ from standfast.host.topics import plan
 from standfastctl.cluster.files.render import FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import FileSeen, MachineSeen
+from standfastctl.cluster.plan import racks
 from standfastctl.cluster.plan.refused import Refusal, of_topics, refusals
 from standfastctl.cluster.settings.catalogue import catalogue, fixed
 from tests.unit.verify_base import ARTIFACTS, lab, machine
@@ -275,8 +276,8 @@ def topics(wanted: plan.Topic, replicas: int = 3, partitions: int = 6) -> list[R
 def test_fewer_partitions_are_refused() -> None:
     (found,) = topics(plan.Topic("trades", 3, 3))
     assert str(found) == (
-        "topics.trades.partitions: 6 -> 3: partitions cannot be taken away; state what it has, or "
-        "make a new topic"
+        "topics.trades.partitions: 6 -> 3: Kafka cannot remove partitions; set the current "
+        "number, or create a new topic"
     )
 
 
@@ -300,3 +301,41 @@ def test_a_host_with_an_older_version_tells_the_sentence_alone() -> None:
     }  # fmt: skip
     (found,) = of_topics([older])
     assert str(found).startswith("topics.trades.partitions: 6 -> 3: topic trades: partitions")
+
+
+# --- racks ---
+
+THREE = ("kafka1", "kafka2", "kafka3")
+
+
+def inventory(rack, new=False):
+    hosts = dict(lab().hosts)
+    if new:
+        hosts["kafka4"] = replace(hosts["kafka3"], name="kafka4", broker_id=4, zookeeper_id=None)
+    return replace(lab(), hosts={name: replace(host, rack=rack) for name, host in hosts.items()})
+
+
+def machines(racked=()):
+    found = {name: seen(name) for name in THREE}
+    own = {n: with_setting(found[n], "kafka", "server.properties", "broker.rack=a") for n in racked}
+    return found | own
+
+
+@pytest.mark.parametrize(("rack", "racked", "old"), [("a", (), "none"), ("", THREE, "set")])
+def test_a_new_broker_waits_for_the_roll_that_brings_or_removes_racks(rack, racked, old):
+    four = inventory(rack, new=True)
+    (found,) = racks.refusals(four, machines(racked), [])
+    assert (found.hosts, found.old) == (THREE, old)
+    assert racks.refusals(inventory(rack), machines(racked), [{"kind": "create"}]) == []
+    assert racks.refusals(four, machines(set(THREE) - set(racked)), []) == []
+    assert racks.refusals(replace(four, metadata="kraft"), machines(racked), []) == []
+
+
+@pytest.mark.parametrize(("kind", "refused"), [("create", 1), ("partitions", 1), ("setting", 0)])
+def test_half_way_through_that_roll_only_new_partitions_are_refused(kind, refused):
+    assert len(racks.refusals(inventory("a"), machines(["kafka1"]), [{"kind": kind}])) == refused
+
+
+def test_a_first_deploy_and_a_replacement_are_not_refused():
+    assert racks.refusals(inventory("a"), {}, [{"kind": "create"}]) == []
+    assert racks.refusals(inventory("a"), {"kafka1": seen("kafka1")}, []) == []

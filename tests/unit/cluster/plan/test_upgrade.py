@@ -7,7 +7,7 @@ from functools import cache
 
 import pytest
 
-from standfastctl.cluster.files.render import Artifact, Artifacts, FileSet, file_sets
+from standfastctl.cluster.files.render import Artifact, FileSet, file_sets
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, TopicsSeen
 from standfastctl.cluster.plan import upgrade
@@ -15,15 +15,11 @@ from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
 from standfastctl.cluster.status.notes import upgraded
+from tests.unit.cluster.plan.plan_base import archives
 from tests.unit.verify_base import ARTIFACTS, lab, machine, set_seen
 
 OLD, NEW = "3.8.1", "3.9.2"
 Machines = dict[str, MachineSeen]
-
-
-def archives(version: str) -> Artifacts:
-    place = f"/opt/standfast/kafka/{version}-0123456789ab"
-    return replace(ARTIFACTS, kafka=Artifact(place, version=version))
 
 
 @cache
@@ -80,16 +76,18 @@ def test_the_protocol_is_not_raised_while_a_broker_is_down_that_may_have_the_old
     del there["kafka2"]
     (found,) = refused(there, NEW)
     assert found.hosts == ("kafka2",)
-    assert "was not asked" in found.why
+    assert "could not be queried" in found.why
     assert refused(there, NEW, "3.8") == []
 
 
 def test_between_the_rolls_the_way_back_is_open_and_the_second_closes_it() -> None:
     there = running(NEW, "3.8")
-    stands = "the brokers run Kafka 3.9.2 with protocol 3.8: the way back to Kafka 3.8 is open"
+    stands = (
+        "the brokers run Kafka 3.9.2 with protocol 3.8: a downgrade to Kafka 3.8 is still possible"
+    )
     assert planned(there, NEW, "3.8").notes == (stands,)
     found = planned(there, NEW)
-    assert found.notes == (f"{stands}; the next roll closes it",)
+    assert found.notes == (f"{stands}; the next roll finalizes the upgrade",)
     (change,) = [c for step in found.steps for c in step.changes]
     assert change.what == f"{PROTOCOL}: 3.8 -> 3.9"
     assert not found.refused
@@ -124,7 +122,7 @@ def test_the_status_says_where_an_upgrade_stands_and_how_it_ends() -> None:
 
     (found,) = noted(running(NEW, "3.8"))
     assert found.startswith("the brokers run Kafka 3.9.2 with protocol 3.8")
-    assert "leave inter.broker.protocol.version out" in found
+    assert "remove inter.broker.protocol.version" in found
     assert noted(running(NEW)) == noted(running(OLD)) == noted({}) == []
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -23,14 +22,20 @@ from standfastctl.cluster.recovery.ensemble import (
     rejoin,
     sight,
 )
+from tests.unit.cluster.recovery.ensemble_base import (
+    AWAY,
+    EPOCH,
+    NAMES,
+    RECORD,
+    ZXID,
+    Seen,
+    inside,
+    there,
+    world,
+)
 from tests.unit.inventory_base import loaded
 
-NAMES = ("kafka1", "kafka2", "kafka3", "witness1", "witness2")  # voters 1 to 5
 ALL = frozenset({1, 2, 3, 4, 5})
-EPOCH, ZXID = 3, 0x3_0000_0010
-RECORD = Narrowed((2,), 1_700_000_000.0, "ops@desk", EPOCH, ZXID)
-AWAY = Sight(complaint="it answers to nothing")
-Seen = dict[str, Sight]
 
 
 @pytest.fixture(scope="module")
@@ -38,21 +43,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
     return loaded(tmp_path_factory.mktemp("inventory"))
 
 
-def there(**more: Any) -> Sight:
-    """A machine that can be looked at: its voter has data, and serves nobody."""
-    sight: dict[str, Any] = {
-        "holds": True, "epoch": EPOCH, "zxid": ZXID, "logged": ZXID, "answers": frozenset({2181}),
-    }  # fmt: skip
-    return Sight(**{**sight, **more})
-
-
 EMPTY = there(holds=False, epoch=-1, zxid=-1, logged=-1)
 DAMAGED = there(fault="log.1: fails its checksum")
-
-
-def world(**of: Sight) -> Seen:
-    """All five voters; those that are not named are away."""
-    return {**dict.fromkeys(NAMES, AWAY), **of}
 
 
 def refused(result: object, *says: str) -> Refused:
@@ -112,22 +104,22 @@ LIVES = Sight(complaint="no such user", answers=frozenset({3888}))
 NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     "a quorum serves": (
         "kafka2", world(kafka2=SERVES, witness1=there()),
-        ("ZooKeeper serves, with a quorum: kafka2 says so", "standfastctl status"),
+        ("ZooKeeper has a quorum, according to kafka2", "standfastctl status"),
     ),
     "a quorum serves elsewhere": (
-        "kafka2", world(witness1=SERVES), ("witness1 says so", "standfastctl status"),
+        "kafka2", world(witness1=SERVES), ("according to witness1", "standfastctl status"),
     ),
     "the host is away": (
         "kafka1", world(kafka2=there(), witness1=there()),
-        ("kafka1 cannot be looked at (it answers to nothing)", "those that can be are kafka2",
+        ("kafka1 is unreachable (no response on any port)", "reachable: kafka2",
          "standfastctl last-stand kafka2"),
     ),
     "every host is away": (
-        "kafka1", world(witness1=there()), ("nor can any other host", "ssh kafka1"),
+        "kafka1", world(witness1=there()), ("no other host is reachable either", "ssh kafka1"),
     ),
-    "enough are there": (
+    "enough are up": (
         "kafka2", world(kafka2=there(), witness1=there(), witness2=there()),
-        ("kafka2, witness1 and witness2 are there, 3 of 5", "standfastctl status"),
+        ("kafka2, witness1 and witness2 are up, 3 of 5", "standfastctl status"),
     ),
     "the host is damaged": (
         "kafka2", world(kafka2=DAMAGED, witness1=there()),
@@ -136,7 +128,7 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "every voter is empty": (
         "kafka2", dict.fromkeys(("kafka1", "kafka2", "kafka3", "witness1", "witness2"), EMPTY),
-        ("no voter has its data any more", "standfastctl restore"),
+        ("every voter has lost its data", "standfastctl restore"),
     ),
     "the host is empty": (
         "kafka2", world(kafka2=EMPTY, witness1=there()),
@@ -144,23 +136,23 @@ NO_STAND: dict[str, tuple[str, Seen, tuple[str, ...]]] = {
     ),
     "a silent one answers at a port": (
         "kafka2", world(kafka2=there(), kafka3=LIVES),
-        ("kafka3 lives: it answers the control node, and", "no such user", "ssh kafka3"),
+        ("kafka3 is alive: it responds to the control node, but", "no such user", "ssh kafka3"),
     ),
     "a silent one is heard by the host": (
         "kafka2", world(kafka2=there(hears=frozenset({"kafka3"}))),
-        ("kafka3 lives: it answers kafka2, and", "ssh kafka3; mend it, or switch it off"),
+        ("kafka3 is alive: it responds to kafka2, but", "ssh kafka3; fix it, or switch it off"),
     ),
     "a silent one is heard by another voter": (
         "kafka2", world(kafka2=there(), witness1=there(hears=frozenset({"witness2"}))),
-        ("witness2 lives: it answers witness1, and", "ssh witness2"),
+        ("witness2 is alive: it responds to witness1, but", "ssh witness2"),
     ),
     "a silent one is heard by an empty voter": (
         "kafka2", world(kafka2=there(), witness1=replace(EMPTY, hears=frozenset({"kafka1"}))),
-        ("kafka1 lives: it answers witness1, and",),
+        ("kafka1 is alive: it responds to witness1, but",),
     ),
     "a silent one is heard by all": (
         "kafka2", world(kafka2=there(hears=frozenset({"kafka3"})), kafka3=LIVES),
-        ("kafka3 lives: it answers the control node and kafka2, and",),
+        ("kafka3 is alive: it responds to the control node and kafka2, but",),
     ),
 }  # fmt: skip
 
@@ -201,24 +193,11 @@ def test_it_does_not_go_on_where_the_others_serve_meanwhile() -> None:
     """
     four = {name: SERVES for name in NAMES if name != "kafka2"}
     seen = world(kafka2=there(record=SHORT), **four)
-    why = refused(elsewhere(SHORT, seen), "kafka1, kafka3, witness1 and witness2 says so").why
+    why = refused(elsewhere(SHORT, seen), "to kafka1, kafka3, witness1 and witness2").why
     assert "second ensemble" in why
 
 
 # --- a machine comes back ---
-
-
-def inside(*numbers: int, **of: Sight) -> Seen:
-    """A narrowed ensemble of these voters, which serves; the first leads. The rest is away."""
-    record = replace(RECORD, voters=numbers)
-    serve = {
-        NAMES[n - 1]: there(
-            record=record, mode="leader" if n == numbers[0] else "follower",
-            members=frozenset(numbers), epoch=EPOCH + 1, zxid=ZXID + 500, logged=ZXID + 500,
-        )
-        for n in numbers
-    }  # fmt: skip
-    return world(**{**serve, **of})
 
 
 @pytest.mark.parametrize("mine", [there(), EMPTY, DAMAGED], ids=["old data", "none", "damaged"])
@@ -238,25 +217,25 @@ def test_the_last_one_that_comes_back_ends_it(cluster: Cluster) -> None:
 
 def test_without_a_last_stand_nobody_has_to_come_back(cluster: Cluster) -> None:
     seen = dict.fromkeys(NAMES, there(mode="follower", members=ALL))
-    refused(rejoin(cluster, "kafka1", seen), "no last stand is under way", "standfastctl status")
+    refused(rejoin(cluster, "kafka1", seen), "no last stand is in progress", "standfastctl status")
 
 
 def test_who_could_not_be_asked_may_know_of_a_last_stand(cluster: Cluster) -> None:
     seen = {**dict.fromkeys(NAMES, there()), "kafka2": AWAY, "witness1": AWAY}
     refused(
         rejoin(cluster, "kafka1", seen),
-        "no last stand is known, and kafka2 and witness1 could not be asked",
+        "no last stand is recorded, and kafka2 and witness1 could not be reached",
     )
 
 
 def test_a_machine_that_is_away_cannot_come_back(cluster: Cluster) -> None:
-    why = "kafka1 cannot be looked at: it answers to nothing"
+    why = "kafka1 is unreachable: no response on any port"
     refused(rejoin(cluster, "kafka1", inside(2)), why, "switch kafka1 on")
 
 
 def test_nobody_comes_back_while_a_member_is_away(cluster: Cluster) -> None:
     seen = inside(2, 4, kafka1=there(), kafka2=AWAY)
-    why = "kafka2 cannot be looked at: what was written since lies there"
+    why = "cannot reach kafka2, where the records written since the last stand are"
     refused(rejoin(cluster, "kafka1", seen, discard=True), why, "switch kafka2 on")
 
 
@@ -306,14 +285,14 @@ def test_a_return_that_was_interrupted_goes_on(cluster: Cluster, mine: Sight, wi
 
 def test_the_return_of_another_is_brought_to_its_end_first(cluster: Cluster) -> None:
     seen = inside(2, kafka1=there(record=WIDER), kafka3=there())
-    why = "the return of kafka1 was interrupted"
+    why = "the rejoin of kafka1 was interrupted"
     refused(rejoin(cluster, "kafka3", seen), why, "standfastctl rejoin kafka1")
 
 
 def test_nobody_comes_back_into_an_ensemble_that_does_not_serve(cluster: Cluster) -> None:
     stopped = there(record=RECORD)
     seen = inside(2, kafka1=there(), kafka2=stopped)
-    why = "ZooKeeper does not serve on kafka2"
+    why = "ZooKeeper is not serving on kafka2"
     refused(rejoin(cluster, "kafka1", seen, discard=True), why, "journalctl", "on kafka2")
 
 
@@ -336,8 +315,8 @@ def test_one_that_serves_in_an_ensemble_of_its_own_is_kept_out(
     seen["kafka2"] = replace(seen["kafka2"], at=theirs)
     refused(
         rejoin(cluster, "kafka1", seen, discard),
-        "kafka1 serves in an ensemble of its own (kafka1, kafka2, kafka3, witness1 and witness2)",
-        "two clusters take writes", "Stop the applications",
+        "kafka1 is serving in an ensemble of its own (kafka1, kafka2, kafka3, witness1 and",
+        "two clusters accept writes", "Stop the applications",
         "docs/operate/two-in-the-morning.md, 5",
     )  # fmt: skip
 
@@ -363,7 +342,7 @@ def test_one_that_follows_the_narrowed_ensemble_unasked_comes_back(
 
 LATER = there(epoch=EPOCH + 1)
 MORE = there(changes=("setData /controller_epoch", "create /brokers/topics/new"))
-LOSES = "What was acknowledged on the strength of that would be lost"
+LOSES = "Records acknowledged under those changes would be lost"
 
 
 @pytest.mark.parametrize(
@@ -431,9 +410,9 @@ def test_the_widest_record_of_the_latest_last_stand_is_the_one() -> None:
 @pytest.mark.parametrize(
     ("members", "says"),
     [
-        ((2,), "when kafka1 is mended, switch it on, and: standfastctl rejoin kafka1"),
-        ((1, 2, 4), "when kafka3 is mended, switch it on, and: standfastctl rejoin kafka3"),
-        ((1, 2, 3), "when witness1 is mended, switch it on, and: standfastctl rejoin witness1"),
+        ((2,), "when kafka1 is fixed, switch it on, then: standfastctl rejoin kafka1"),
+        ((1, 2, 4), "when kafka3 is fixed, switch it on, then: standfastctl rejoin kafka3"),
+        ((1, 2, 3), "when witness1 is fixed, switch it on, then: standfastctl rejoin witness1"),
         ((1, 2, 3, 4, 5), "standfastctl status"),
     ],
 )

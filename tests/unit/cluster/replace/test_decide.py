@@ -10,7 +10,7 @@ import pytest
 from standfastctl.cluster import modes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.seen import SetSeen, Snapshot
+from standfastctl.cluster.observed.seen import Partition, SetSeen, Snapshot, TopicSeen, TopicsSeen
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.recovery.ensemble import Refused
 from standfastctl.cluster.replace.decide import (
@@ -22,6 +22,7 @@ from standfastctl.cluster.replace.decide import (
     unknown,
     unsettled,
 )
+from standfastctl.cluster.replace.progress import Progress, progress
 from standfastctl.cluster.replace.route import Route, route
 from tests.unit.migration_base import COPY
 from tests.unit.snapshots_base import LAB, answers, seen
@@ -61,11 +62,11 @@ def test_a_machine_may_be_replaced_while_all_others_are_whole() -> None:
             "kafka1",
             "switch kafka2 on; if that takes days: standfastctl replace kafka1 --without=kafka2",
         ),
-        (DEAD, "witness1", "kafka2 cannot be asked"),
-        ("broker-missing", "kafka1", "another machine is ill: broker 2"),
+        (DEAD, "witness1", "kafka2 is unreachable"),
+        ("broker-missing", "kafka1", "another machine is unhealthy: broker 2"),
         ("last-stand", "kafka2", "--without=kafka3"),
-        ("zookeeper-no-quorum", "kafka2", "ZooKeeper has no leader, though"),
-        ("all-down", "kafka2", "kafka1 cannot be asked"),
+        ("zookeeper-no-quorum", "kafka2", "ZooKeeper has no leader, although"),
+        ("all-down", "kafka2", "kafka1 is unreachable"),
     ],
 )
 def test_what_comes_first_is_said(state: str, name: str, words: str) -> None:
@@ -118,7 +119,7 @@ def test_a_partition_without_any_replica_begins_empty_only_on_the_operators_word
 
 
 def test_a_copy_elsewhere_that_is_behind_is_waited_for() -> None:
-    assert "trades 0 has no leader yet, or a replica elsewhere is not in sync" in isr(DEAD, 1)
+    assert "trades 0 has no leader yet, or a replica elsewhere is out of sync" in isr(DEAD, 1)
 
 
 def test_once_begun_its_own_copies_may_be_in_sync_alone_elsewhere_not() -> None:
@@ -155,7 +156,7 @@ def test_who_cannot_be_asked_does_not_say_that_another_is_dead() -> None:
 def test_a_machine_that_is_smaller_than_the_others_is_said() -> None:
     others = [Size(8, 16 * 10**9), Size(4, 32 * 10**9)]
     assert smaller(Size(4, 15 * 10**9), others) == ""
-    assert "2 cores and 16 GB of memory, each of the others 4 cores" in smaller(
+    assert "2 cores and 16 GB of memory; each of the others has at least 4" in smaller(
         Size(2, 16 * 10**9), others
     )
     assert smaller(Size(8, 8 * 10**9), others)
@@ -186,3 +187,36 @@ def test_a_new_address_is_unknown_until_the_last_service_has_it(service: str) ->
     assert not unknown(old, {"kafka1": sets("kafka1")}, {"kafka1": machine()})
     assert unknown(new, {"kafka1": [now]}, {"kafka1": machine()})
     assert not unknown(new, {"kafka1": [now]}, {"kafka1": machine(sets={service: set_seen(now)})})
+
+
+SEEN = TopicsSeen(
+    {
+        "trades": TopicSeen(
+            "trades",
+            (
+                Partition(1, (2, 1, 3), (1, 3)),
+                Partition(3, (3, 2, 1), (1, 3, 2)),
+                Partition(1, (1, 3), (1, 3)),  # none of broker 2's
+            ),
+        )
+    }
+)
+
+
+def test_what_a_copy_lacks_is_what_those_in_sync_have_more() -> None:
+    sizes = {
+        1: {("trades", 0): 1000, ("trades", 1): 500, ("trades", 2): 9000},
+        3: {("trades", 0): 900},
+        2: {("trades", 0): 400, ("trades", 1): 490},
+    }
+    assert progress(SEEN, sizes, 2) == Progress(copies=2, behind=1, total=1500, left=600)
+
+
+def test_a_host_that_could_not_be_asked_is_not_a_copy_of_nothing() -> None:
+    assert progress(SEEN, {3: {("trades", 0): 900, ("trades", 1): 500}}, 2).left == 900
+
+
+def test_the_estimate_goes_by_what_came_so_far() -> None:
+    first, now = Progress(6, 6, 10**9, 10**9), Progress(6, 4, 10**9, 25 * 10**7)
+    assert now.sentence(first, 30) == "2 of 6 replicas in sync, 750 MB of 1 GB, about 10 s more"
+    assert first.sentence(first, 0) == "0 of 6 replicas in sync, 0 B of 1 GB"

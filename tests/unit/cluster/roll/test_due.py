@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import subprocess
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from standfastctl.cluster.files.layout import PROFILE
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.observed.seen import (
     FileSeen,
@@ -18,6 +21,7 @@ from standfastctl.cluster.observed.seen import (
     TopicsSeen,
     VoterSeen,
 )
+from standfastctl.cluster.roll.commands import tool
 from standfastctl.cluster.roll.due import Due, due, following, is_staged, not_staged
 from tests.unit.verify_base import lab, machine, registry, sets, voters
 
@@ -172,7 +176,7 @@ def test_what_runs_with_what_is_staged_but_would_not_start_with_it_is_linked() -
     found = step(broker(other=DEAF, current="other"))
     assert found is not None
     assert (found.kind, found.fingerprint) == ("apply", NOW)
-    assert "at its next start it would not" in found.why[0]
+    assert "configuration, but its next start would use another" in found.why[0]
 
 
 def test_what_was_not_seen_healthy_with_what_it_runs_is_looked_at() -> None:
@@ -185,7 +189,7 @@ def test_what_was_left_down_by_an_interrupted_roll_is_started() -> None:
     found = step(broker(state="inactive", other=DEAF, good="other", running=None, started=None))
     assert found is not None
     assert (found.kind, found.down) == ("restart", True)
-    assert "does not run" in found.why[0]
+    assert "not running" in found.why[0]
 
 
 def test_a_process_without_a_note_of_what_it_started_with_is_taken_to_run_what_is_current() -> None:
@@ -199,7 +203,7 @@ def test_a_set_that_is_gone_from_the_host_is_said() -> None:
     found = step(broker(running="gone", started="gone"))
     assert found is not None
     assert found.kind == "restart"
-    assert found.why == ("it runs on a set that is not on the host any more",)
+    assert found.why == ("it runs with a configuration that is no longer on the host",)
 
 
 def test_a_secrets_change_is_named_and_not_shown() -> None:
@@ -307,3 +311,22 @@ def test_an_order_is_found_though_nobody_says_who_leads() -> None:
 def test_every_service_of_the_inventory_has_its_place() -> None:
     every = [s for s in sets("kafka1") if isinstance(s, FileSet) and s.unit]
     assert len(ordered(*(of("kafka1", s.service) for s in every))) == len(every)
+
+
+def test_a_tools_answer_is_its_own_where_the_machine_greets_its_users(tmp_path: Path) -> None:
+    (tmp_path / ".profile").write_text("echo 'Authorised use only. All is logged.'\n")
+    program = tmp_path / "bin/standfast"
+    program.parent.mkdir()
+    program.write_text('#!/bin/sh\nprintf %s "$* $KAFKA $KAFKA_OPTS"\n')
+    program.chmod(0o755)
+    base = next(s for s in sets("kafka1") if s.service == "base")
+    rendered = base.files["profile.sh"].replace("/opt/standfast/host/current", str(tmp_path))
+    (tmp_path / "profile.sh").write_text(rendered)
+    command = tool("standfast ask '{}'").replace(PROFILE, str(tmp_path / "profile.sh"))
+    environment = {"HOME": str(tmp_path), "PATH": "/usr/bin:/bin"}
+    said = subprocess.run(
+        ["sh", "-c", command], env=environment, capture_output=True, text=True, timeout=20
+    )
+    kafka = "198.18.0.11:9092,198.18.0.12:9092,198.18.0.13:9092"
+    unpacks = f"-Djava.io.tmpdir={tmp_path}"  # not in /tmp, where nothing may run
+    assert said.stdout == f"ask {{}} {kafka} {unpacks}", said.stderr

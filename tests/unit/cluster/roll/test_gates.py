@@ -58,9 +58,9 @@ SHUT = {
     "a machine is dead": ("machine-dead", "kafka1", "kafka2"),
     "a partition is under its min ISR": ("under-min-isr", "kafka1", "in-sync replicas"),
     "a topic has one replica": ("one-replica", "", "expected more than one replica, found one"),
-    "a follower is out of sync": ("zookeeper-out-of-sync", "kafka1", "in sync with it"),
-    "an answer cannot be parsed": ("unreadable", "kafka1", "makes no sense"),
-    "a disk is nearly full": ("disk-full", "kafka1", "a tenth"),
+    "a follower is out of sync": ("zookeeper-out-of-sync", "kafka1", "followers in sync"),
+    "an answer cannot be parsed": ("unreadable", "kafka1", "invalid response"),
+    "a disk is nearly full": ("disk-full", "kafka1", "free (10%)"),
     "two machines are dead": ("two-machines-dead", "kafka1", "expected"),
     "all hosts are dead": ("all-down", "kafka1", "expected"),
 }
@@ -103,7 +103,7 @@ def test_a_broker_that_is_down_is_not_started_onto_a_full_disk() -> None:
     ill = seen("disk-full")
     full = [h for h in BROKERS if gates.disks(CLUSTER, ill, [h])]
     assert full
-    assert "a tenth" in before("disk-full", full[0], down=True)
+    assert "free (10%)" in before("disk-full", full[0], down=True)
 
 
 def test_a_voter_out_of_sync_may_be_restarted_itself_and_no_other() -> None:
@@ -136,7 +136,7 @@ def test_a_broker_that_the_inventory_does_not_have_shuts_the_gate() -> None:
     more = {**healthy.registry.brokers, 9: "198.18.0.19:9092"}
     ill = replace(healthy, registry=replace(healthy.registry, brokers=more))
     found = said(gates.before(CLUSTER, ill, step("kafka1")))
-    assert "broker 9: expected no such broker" in found
+    assert "broker 9: expected only the" in found
 
 
 def test_the_last_of_a_consumer_waits_until_another_host_runs_it() -> None:
@@ -148,7 +148,7 @@ def test_the_last_of_a_consumer_waits_until_another_host_runs_it() -> None:
         if name != "kafka1"  # that it runs there itself does not count
     }
     ill = replace(healthy, machines={**healthy.machines, **stopped})
-    assert "none runs" in said(gates.before(CLUSTER, ill, step("kafka1", "collector")))
+    assert "none running" in said(gates.before(CLUSTER, ill, step("kafka1", "collector")))
 
 
 def with_partition(
@@ -177,7 +177,8 @@ def test_a_broker_without_which_a_topic_takes_no_writes_is_not_restarted() -> No
 
 
 @pytest.mark.parametrize(
-    ("name", "words"), [("last-stand", "takes, or took, writes alone"), ("narrowed", "is narrowed")]
+    ("name", "words"),
+    [("last-stand", "is, or was, accepting writes alone"), ("narrowed", "is narrowed")],
 )
 @pytest.mark.parametrize("service", ["zookeeper", "kafka", "guardian", "collector"])
 def test_nothing_is_restarted_in_a_last_stand(name: str, words: str, service: str) -> None:
@@ -199,7 +200,7 @@ def test_a_broker_that_lacks_another_keeps_all_from_a_restart() -> None:
     healthy = seen("healthy")
     alone = {n: at for n, at in healthy.brokers["kafka2"].brokers.items() if n != 3}
     ill = replace(healthy, brokers={**healthy.brokers, "kafka2": BrokerSeen(alone)})
-    assert "it does not know broker 3" in said(gates.before(CLUSTER, ill, step("kafka1")))
+    assert "its metadata lacks broker 3" in said(gates.before(CLUSTER, ill, step("kafka1")))
 
 
 # --- after ---
@@ -226,7 +227,7 @@ def test_a_process_that_is_started_again_and_again_is_not_well() -> None:
     machine = replace(machine, units={**machine.units, "kafka.service": unit})
     ill = replace(healthy, machines={**healthy.machines, "kafka1": machine})
     found = said(gates.after(CLUSTER, ill, step("kafka1"), ill))
-    assert "activating (auto-restart), started again 2 times" in found
+    assert "activating (auto-restart), restarted 2 times" in found
 
 
 @pytest.mark.parametrize("name", ["broker-missing", "broker-unmentioned", "under-min-isr"])
@@ -260,7 +261,7 @@ def test_a_consumer_that_stands_still_is_not_well() -> None:
     stuck = {"collector": GroupSeen({"trades": {0: 5}})}
     began = replace(healthy, groups={**healthy.groups, **stuck}, ends={"trades": {0: 9}})
     found = said(gates.after(CLUSTER, began, step("kafka1", "collector"), began))
-    assert "stands still at trades/0" in found
+    assert "stuck at trades/0" in found
     read_on = {"collector": GroupSeen({"trades": {0: 6}})}
     now = replace(began, groups={**began.groups, **read_on})
     assert said(gates.after(CLUSTER, now, step("kafka1", "collector"), began)) == ""
@@ -275,16 +276,16 @@ def test_a_consumer_at_an_open_transaction_reads_as_far_as_anybody_may() -> None
 
 def test_a_consumer_whose_positions_cannot_be_read_is_not_well() -> None:
     healthy = seen("healthy")
-    groups = {**healthy.groups, "collector": GroupSeen(complaint="its coordinator does not say")}
+    groups = {**healthy.groups, "collector": GroupSeen(complaint="its coordinator did not respond")}
     ill = replace(healthy, groups=groups)
     found = said(gates.after(CLUSTER, ill, step("kafka1", "collector"), healthy))
-    assert "its coordinator does not say" in found
+    assert "its coordinator did not respond" in found
 
 
 def test_a_consumer_is_not_well_where_nobody_told_how_long_its_topics_are() -> None:
     ill = replace(seen("healthy"), ends={})
     found = said(gates.after(CLUSTER, ill, step("kafka1", "collector"), ill))
-    assert "nobody told of trades" in found
+    assert "none for trades" in found
 
 
 def test_a_script_keeps_its_offsets_elsewhere_only_if_its_topics_were_read():
@@ -292,17 +293,17 @@ def test_a_script_keeps_its_offsets_elsewhere_only_if_its_topics_were_read():
     none = replace(began, groups={"large-trades": GroupSeen({"trades": {}})})
     assert said(gates.after(CLUSTER, none, due, began)) == ""
     unread = replace(none, ends={"trades": {}})
-    assert "nobody told of trades" in said(gates.after(CLUSTER, unread, due, began))
+    assert "none for trades" in said(gates.after(CLUSTER, unread, due, began))
 
 
 def test_a_broker_is_well_again_only_when_its_copies_are_in_sync() -> None:
     behind = with_partition((2, 3), leader=2)
     found = said(gates.after(CLUSTER, behind, step("kafka1"), behind))
-    assert "broker 1: expected in sync with every leader, found not in sync with trades 0" in found
+    assert "broker 1: expected all replicas in sync, found out of sync for trades 0" in found
     assert said(gates.after(CLUSTER, behind, step("kafka2"), behind)) == ""
 
 
 def test_a_brokers_step_ends_when_its_partitions_are_led_as_they_were() -> None:
     elsewhere = with_partition((1, 2, 3), leader=2)
     found = said(gates.around(CLUSTER, elsewhere, step("kafka1"), elsewhere))
-    assert "led by 2 in place of 1" in found
+    assert "led by 2 instead of 1" in found

@@ -41,8 +41,8 @@ def test_all_goes_on_but_what_would_keep_records_out(host: str, service: str) ->
 
 def test_what_has_to_wait_is_said_once_with_what_comes_first() -> None:
     assert held_back(LAB, DEAD.topics, ON) == [
-        "kafka on kafka1 and kafka3 has to wait: partitions would have fewer copies than a write "
-        "needs meanwhile; switch kafka2 on first"
+        "kafka on kafka1 and kafka3 has to wait: partitions would fall below min ISR during the "
+        "restart; switch kafka2 on first"
     ]
 
 
@@ -89,5 +89,5 @@ def test_a_machine_that_is_called_dead_and_is_not_shuts_them_too() -> None:
     back = answers("healthy")
     del back["machines"]["kafka2"], back["voters"]["kafka2"], back["brokers"]["kafka2"]
     said = " ".join(map(str, gates.before(LAB, snapshot(back), step("witness1", "zookeeper"))))
-    assert "kafka2: expected to be down, as you say, found its broker is registered" in said
-    assert "3 followers in sync with it, found 4" in said
+    assert "kafka2: expected to be down (--without), found its broker is registered" in said
+    assert "3 followers in sync, found 4" in said

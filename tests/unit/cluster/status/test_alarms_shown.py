@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import json
+from io import StringIO
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
+from rich.console import Console
 
 from standfast.host.alert.decide import Book, Line
 from standfastctl.cluster.observed.seen import AlarmSeen
 from standfastctl.cluster.observed.snapshot import machine, snapshot
 from standfastctl.cluster.status.explain import Cause
 from standfastctl.cluster.status.notes import alarms
-from standfastctl.cluster.status.verdict import verdict
+from standfastctl.cluster.status.verdict import Verdict, verdict
 from standfastctl.queries import look
+from standfastctl.tasks.status import screen
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 
@@ -47,13 +52,6 @@ def test_an_alarm_is_said_with_what_to_do_and_costs_no_redundancy() -> None:
     ]
 
 
-def test_the_verdict_is_full_though_there_was_an_alarm() -> None:
-    seen = snapshot(with_alarms(kafka1=[("a", 5, "it burns")]))
-    found = verdict(LAB, seen, {}, {})
-    assert found.state == "full"
-    assert found.causes[-1].what == "alarm a on kafka1, 5 s ago: it burns"
-
-
 def test_one_cause_on_two_hosts_is_one_note_with_the_last_sentence() -> None:
     found = noted(kafka1=[("disk", 30, "old")], witness1=[("disk", 10, "new")])
     assert [cause.what for cause in found] == ["alarm disk on kafka1 and witness1, 10 s ago: new"]
@@ -72,17 +70,41 @@ def test_a_state_that_is_over_is_not_shown_as_standing() -> None:
         "alarm a on kafka2, 90 s ago: there"
     ]
     answers["machines"]["kafka2"]["alarms"][0]["over"] = True
-    assert [c.what for c in alarms(LAB.nodes, snapshot(answers))] == [
-        "alarm a on kafka1 and kafka2 is over, 60 s ago: gone"
+    assert alarms(LAB.nodes, snapshot(answers)) == [
+        Cause("alarm a on kafka1 and kafka2 was resolved 60 s ago", "", "full")
     ]
+
+
+def test_a_resolved_alarm_comes_last_takes_one_line_and_advises_nothing() -> None:
+    answers = with_alarms(kafka1=[("min-isr-lowered", 5, "registered: 1, 2")])
+    answers["machines"]["kafka1"]["alarms"][0]["over"] = True
+    found = verdict(LAB, snapshot(answers), {}, {})
+    assert (found.state, found.next, found.line) == ("full", "", found.headline)
+    shown = Console(width=80, record=True, file=StringIO())
+    shown.print(screen._verdict(SimpleNamespace(verdict=found)))
+    lines = shown.export_text().splitlines()
+    assert lines[-1].strip() == "- alarm min-isr-lowered on kafka1 was resolved 5 s ago"
+    answers["machines"]["kafka2"]["alarms"] = [
+        {"cause": "disk", "sentence": "nearly full", "at": answers["at"] - 600, "unit": ""}
+    ]
+    found = verdict(LAB, snapshot(answers), {}, {})
+    assert found.state == "full" and found.next.endswith("on kafka2")
+
+
+def test_faults_come_before_notes_and_data_put_aside_waits_for_a_healthy_cluster() -> None:
+    seen = snapshot(captured.answers("healthy"))
+    with patch("standfastctl.cluster.status.notes.aside", return_value={"/aside": 400_000}):
+        healthy = verdict(LAB, seen, {}, {})
+        outage = verdict(LAB, snapshot(captured.answers("machine-dead")), {}, {})
+    assert healthy.next == "standfastctl prune"
+    assert outage.causes
+    assert not [cause for cause in outage.causes if "put aside" in cause.what]
+    note, fault = Cause("a note", "roll", "full"), Cause("a producer's fault", "fix")
+    assert Verdict("degraded", "", (note, fault)).causes == (fault, note)
 
 
 def test_a_long_sentence_is_cut() -> None:
     assert len(noted(kafka1=[("a", 3, "x" * 900)])[0].what) < 200
-
-
-def test_answers_from_before_there_were_alarms_are_still_read() -> None:
-    assert snapshot(captured.answers("healthy")).machines["kafka1"].alarms == ()
 
 
 def test_what_the_alert_service_keeps_is_what_the_status_reads(

@@ -105,21 +105,21 @@ STATES = {
         lambda a: stop(a, "kafka1"),
         "kafka-controller on kafka1 is stopped; next: systemctl start kafka-controller.service",
     ),
-    "lagging": (lag, "kafka-controller on kafka2 has not caught up, though its process runs"),
+    "lagging": (lag, "kafka-controller on kafka2 has not caught up, although"),
     "other voters": (
         lambda a: a["voters"]["kafka2"].update(members=MEMBERS[:3]),
-        "KRaft on kafka2 counts other voters than the inventory's; next: keep the deployed",
+        "KRaft on kafka2 has a voter list that differs from the inventory; next: keep the deployed",
     ),
-    "no quorum": (lose_quorum, "KRaft has no quorum: 2 of 5 voters answer, 3 must"),
+    "no quorum": (lose_quorum, "KRaft has no quorum: 2 of 5 voters are reachable, 3 are needed"),
     "no leader": (
         lambda a: lose_quorum(a, ["kafka3"]),
-        "KRaft has no quorum: 4 of 5 voters answer, and none of them leads",
+        "KRaft has no quorum: 4 of 5 voters are reachable, but none is the leader",
     ),
-    "fenced": (lambda a: unlist(a, 2), "kafka on kafka2 is fenced, and gets no partitions, though"),
-    "unregistered": (unlist, "its probe restarts it; or else systemctl kill --signal=KILL"),
+    "fenced": (lambda a: unlist(a, 2), "kafka on kafka2 is fenced, and leads no partitions"),
+    "unregistered": (unlist, "its probe restarts it; if it persists: systemctl kill --signal=KILL"),
     "unreadable": (
         lambda a: a["registry"].pop("brokers"),
-        "what KRaft holds could not be read: an answer that makes no sense",
+        "KRaft's metadata could not be read: an invalid response",
     ),
 }
 

@@ -1,4 +1,4 @@
-"""What is written is to be stored as well: never full health where a consumer does not keep up."""
+"""What is written is to be stored as well: never full health where a consumer is falling behind."""
 
 from __future__ import annotations
 
@@ -49,15 +49,19 @@ UNSTORED: dict[str, tuple[Callable[[dict[str, Any]], object], str]] = {
     ),
     "a sink that is away": (
         unit("kafka2", ARCHIVE, StatusText=line(waits=True)),
-        "the consumer archive waits for its sink on kafka2",
+        "the consumer archive is waiting for its sink on kafka2",
     ),
-    "a partition that stands still at a record": (
+    "a stuck partition, as an earlier release reports it": (
+        unit("kafka2", ARCHIVE, StatusText="7 new; lag 0; 1 partitions stand still"),
+        "archive on kafka2 is stuck",
+    ),
+    "a stuck partition": (
         unit("kafka2", ARCHIVE, StatusText=line(still=1, new=7)),
-        "archive on kafka2 has records that nobody takes",
+        "archive on kafka2 is stuck on records that it can neither store nor dead-letter",
     ),
     "records that wait for long": (
         late(75),
-        "the consumer archive is late: 1,500 records wait, the oldest for 75 s",
+        "the consumer archive is lagging: 1,500 unread records, the oldest for 75 s",
     ),
 }
 
@@ -66,15 +70,15 @@ UNSTORED: dict[str, tuple[Callable[[dict[str, Any]], object], str]] = {
 def test_the_first_line_does_not_say_full_where_records_are_not_stored(what: str) -> None:
     change, says = UNSTORED[what]
     found = changed("healthy", change)
-    assert found.headline == "degraded: everything can be written, but archive does not keep up"
+    assert found.headline == "degraded: all partitions accept writes, but archive is falling behind"
     assert says in found.line
     assert ARCHIVE in found.next
 
 
 def test_in_a_last_stand_the_first_line_says_as_well_what_is_not_stored() -> None:
     found = changed("last-stand", late(75))
-    assert found.headline.startswith("last stand: kafka1 takes all writes alone")
-    assert found.headline.endswith("with no second copy; archive does not keep up")
+    assert found.headline.startswith("last stand: kafka1 accepts all writes alone")
+    assert found.headline.endswith("with no second replica; archive is falling behind")
 
 
 @pytest.mark.parametrize("change", [restarted("kafka3", ARCHIVE, 12, 90), late(20)])
@@ -83,7 +87,7 @@ def test_a_consumer_that_stores_again_is_no_harm(change: Callable[[dict[str, Any
 
 
 def test_a_scripts_own_line_may_say_anything() -> None:
-    says = "waiting for work; 3 dead letters; 2 partitions stand still"
+    says = "waiting for work; 3 dead letters; 2 partitions are stuck"
     change = unit("kafka2", "consumer-large-trades.service", StatusText=says)
     assert changed("healthy", change).causes == ()
 
@@ -95,7 +99,7 @@ def test_an_open_transaction_is_no_fault_of_the_consumer_that_waits_for_it() -> 
 
     found = changed("healthy", opened)
     assert found.state == "degraded"
-    assert "an open transaction keeps trades 0 from archive: 1,500 records wait" in found.line
+    assert "an open transaction on trades 0 blocks archive: 1,500 unread records" in found.line
 
 
 def test_others_do_not_take_over_from_a_consumer_that_is_down_while_records_wait_for_long() -> None:
@@ -129,7 +133,7 @@ def test_it_is_never_full_where_nobody_knows_for_how_long_records_wait() -> None
 
     found = changed("healthy", unread)
     assert found.state == "degraded"
-    assert "nothing of what waits for it could be fetched" in found.line
+    assert "its unread records could not be fetched" in found.line
 
 
 def test_dead_letters_are_counted_for_each_collector_with_what_to_type() -> None:
@@ -145,7 +149,7 @@ def test_dead_letters_are_counted_for_each_collector_with_what_to_type() -> None
         "full",
         "standfastctl audit --collector archive; then standfastctl refill --dead-letters",
     )
-    assert "archive put 3 records aside as dead letters since it was started" in found.line
+    assert "archive has dead-lettered 3 records since it started" in found.line
 
 
 def test_what_runs_nowhere_comes_before_what_runs_on_others() -> None:
@@ -154,4 +158,4 @@ def test_what_runs_nowhere_comes_before_what_runs_on_others() -> None:
             unit(host, "consumer-large-trades.service", ActiveState="failed")(answers)
 
     found = changed("consumer-down", also)
-    assert "large-trades runs on no host" in found.causes[0].what
+    assert "large-trades is not running on any host" in found.causes[0].what

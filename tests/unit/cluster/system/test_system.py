@@ -12,6 +12,7 @@ import pytest
 
 from standfastctl.cluster.system import needs, shell
 from standfastctl.cluster.system.system import System, parse
+from tests.unit.system_base import bare
 from tests.unit.verify_base import lab
 
 BIN = "opt/standfast/bin"
@@ -197,14 +198,6 @@ def test_debian_gets_apts_programs_unless_a_link_names_another(root: Root) -> No
 def test_output_that_is_not_the_probes_is_an_error() -> None:
     with pytest.raises(OSError, match="did not describe the system"):
         parse("This account is not available.")
-
-
-def bare(kind: str, codename: str = "") -> System:
-    tools = frozenset(shell.TOOLS)
-    return System(
-        kind, codename=codename, processor="x86_64", systemd=(252,), glibc=(2, 36), tools=tools,
-        dbus=True,
-    )  # fmt: skip
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
         ({"topic": "nothing"}, "no collector keeps nothing"),
         ({"since": "yesterday"}, "should be a time as 2026-11-24T02:00"),
         ({"ledger": "/nowhere"}, "/nowhere: cannot be read"),
-        ({"ledger": "/nowhere", "since": "2h"}, "is held against the whole log"),
+        ({"ledger": "/nowhere", "since": "2h"}, "is compared with the whole log"),
     ],
 )
 def test_an_audit_of_nothing(

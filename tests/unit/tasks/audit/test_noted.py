@@ -7,7 +7,7 @@ from standfast.ranges import Ranges
 from standfastctl import connect, tasks
 from standfastctl.tasks import lock
 from standfastctl.tasks.audit import audit, refill
-from tests.unit.standfast.collector.audit.test_audit import answer
+from tests.unit.audit_base import answer
 from tests.unit.verify_base import lab
 
 GOOD = 'standfast_audit_good{collector="archive"} 1.0'

@@ -405,7 +405,7 @@ def test_on_a_cluster_that_is_no_lab_somebody_has_to_say_yes(
     monkeypatch.setattr(connect, "begin", lambda doing: real)
     monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: False))
     assert run("topic:copies") == 2
-    assert "nobody can be asked here: --yes" in capsys.readouterr().err
+    assert "there is no terminal to ask for confirmation: --yes" in capsys.readouterr().err
     assert not made.producer.taken
     assert run("topic:copies", yes=True) == 0
 

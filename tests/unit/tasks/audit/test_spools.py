@@ -20,17 +20,19 @@ from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect, tasks
 from standfastctl.queries import producers
 from standfastctl.tasks.audit import as_json, audit, noted, screen, spools
+from tests.unit import audit_base
+from tests.unit.audit_base import bring, config
 from tests.unit.spools_base import answer, state
-from tests.unit.standfast.collector.audit.test_missed import bring, broker, config, kafka  # noqa: F401
 from tests.unit.verify_base import lab
 
+broker, kafka = audit_base.broker, audit_base.kafka  # fixtures
 NUMBERS = itertools.count()
 
 
 class Stream:
     """app1's spool, the log, and a collector with a sink on one host."""
 
-    def __init__(self, kafka, folder, patch):  # noqa: F811
+    def __init__(self, kafka, folder, patch):
         self.kafka, self.topic = kafka, f"spooled{next(NUMBERS)}"
         self.config, self.logged, self.meanwhile = config(kafka, folder, self.topic), 0, {}
         whole, topics = lab(), (self.topic,)
@@ -96,7 +98,7 @@ class Stream:
 
 
 @pytest.fixture
-def stream(kafka, tmp_path, monkeypatch):  # noqa: F811
+def stream(kafka, tmp_path, monkeypatch):
     return Stream(kafka, tmp_path, monkeypatch)
 
 

@@ -59,7 +59,7 @@ def test_a_backup_holds_the_tree_the_inventory_and_the_sets(
     said = capsys.readouterr().out
     assert "3 nodes, 1 topics" in said
     assert "not those of kafka3: kafka3: is away" in said
-    assert "may hold passwords" in said
+    assert "may contain passwords" in said
 
 
 def test_a_file_that_is_there_stays_as_it_is(cluster: Cluster, tmp_path: Path) -> None:
@@ -100,7 +100,7 @@ def test_an_empty_zookeeper_is_no_backup(
     monkeypatch.setattr(tree, "read", lambda _: {"/brokers": ""})
     with pytest.raises(SystemExit):
         backup.main(str(tmp_path / "it.tar"), "")
-    assert "ZooKeeper knows no cluster" in capsys.readouterr().err
+    assert "ZooKeeper has no cluster" in capsys.readouterr().err
     assert not list(tmp_path.glob("*it.tar*"))
 
 
@@ -108,7 +108,7 @@ def test_a_disk_that_gives_back_something_else_leaves_no_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Path, "read_bytes", lambda _: b"else")
-    with pytest.raises(OSError, match="something else"):
+    with pytest.raises(OSError, match="differs from"):
         backup.write(tmp_path / "it.tar", b"content")
     assert not list(tmp_path.iterdir())
 
@@ -120,7 +120,7 @@ def test_what_is_no_backup_is_said_with_its_place() -> None:
     whole = archive.pack(archive.Backup({"at": 0.0}, {"/a": "b" * 999}, {}, {}))
     contents = (b"", b"age-encryption.org/v1", other.getvalue(), whole[:-40])
     for content in contents:
-        with pytest.raises(OSError, match=r"(?s)it.tar: is no backup, .* decrypt it first"):
+        with pytest.raises(OSError, match=r"(?s)it.tar: not a backup, .* decrypt it first"):
             archive.unpack(content, "it.tar")
 
 

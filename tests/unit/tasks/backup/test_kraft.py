@@ -127,7 +127,7 @@ def test_what_a_controller_still_has_is_never_removed(file, cluster, machines, c
     (folder / file).write_text("data")
     with pytest.raises(SystemExit):
         restored(cluster)
-    assert "KRaft's data are still there on kafka2" in capsys.readouterr().err
+    assert "KRaft's data still exist on kafka2" in capsys.readouterr().err
     with pytest.raises(OSError, match="has data again"):
         machines.run(cluster, "kafka2", kraft.CLEAR)
     identity, whole = formatted.Identity.new(CLUSTER, 1), records.snapshot([], 1, 0)

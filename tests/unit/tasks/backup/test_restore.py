@@ -69,7 +69,7 @@ class Machines:
         return ["a:1"]
 
     def write(self, _: object, nodes: dict[str, Any], owner: str) -> None:
-        self.done.append("the cluster's id" if CLUSTER in nodes else "the tree")
+        self.done.append("the cluster id" if CLUSTER in nodes else "the tree")
         self.nodes |= nodes
 
 
@@ -94,7 +94,7 @@ def restored(before: dict[str, Any] = BEFORE, yes: bool = False) -> None:
 def test_the_brokers_may_start_once_the_tree_is_whole(machines: Machines) -> None:
     restored()
     order = list(dict.fromkeys(machines.done))
-    assert order == ["stop", "mark", "begin", "start", "the tree", "the cluster's id"]
+    assert order == ["stop", "mark", "begin", "start", "the tree", "the cluster id"]
     assert machines.done[-1] == "start"
     assert machines.nodes["/brokers/topics/trades/partitions/0/state"]["isr"] == [1, 2, 3]
 
@@ -118,12 +118,12 @@ def test_where_anything_is_left_nothing_is_done(
 ) -> None:
     machines.holding = {"kafka2": "log.1", "witness1": "snapshot.5"}
     said = refused(capsys)
-    assert "still there on kafka2 and witness1, newer than any backup" in said
+    assert "still exist on kafka2 and witness1" in said
     assert "standfastctl last-stand kafka2" in said
     machines.holding, machines.silent = {}, "witness2"
-    assert "what it holds is not known: witness2: does not answer" in refused(capsys)
+    assert "cannot tell what data it holds: witness2: does not answer" in refused(capsys)
     machines.silent, machines.serving, machines.nodes = "", True, dict(BEFORE)
-    assert "ZooKeeper serves, and knows its cluster" in refused(capsys)
+    assert "ZooKeeper is serving, and has the cluster's metadata" in refused(capsys)
     assert machines.done == []
 
 
@@ -142,7 +142,10 @@ def test_a_broker_is_not_left_out(
     with pytest.raises(SystemExit) as ended:
         restore.main(restore.NONE, yes=True)
     assert ended.value.code == 2
-    assert "without kafka2: a broker's disk may have what no other has" in capsys.readouterr().err
+    assert (
+        "without kafka2: a broker's disk may hold records that no other has"
+        in capsys.readouterr().err
+    )
 
 
 def test_a_backup_of_another_cluster_is_refused(
@@ -156,7 +159,7 @@ def test_a_backup_of_another_cluster_is_refused(
 @pytest.mark.parametrize(
     ("has", "said"),
     [
-        ("cluster.id=other", "are not of one cluster"),
+        ("cluster.id=other", "belong to different clusters"),
         ("bare", "next: standfastctl replace kafka3;"),
     ],
 )
@@ -186,8 +189,8 @@ def test_what_only_a_damaged_copy_had_is_given_up_by_an_operator_alone(
     assert set(machines.done) == {"stop"}
     console = Console(file=io.StringIO())
     assert restore._restore(LAB, console, BEFORE, True, AGAIN) == 0
-    assert "What only a missing copy had is gone: trades 0" in console.file.getvalue()
-    assert "the cluster's id" in machines.done
+    assert "Records held only by a missing replica are lost: trades 0" in console.file.getvalue()
+    assert "the cluster id" in machines.done
 
 
 LONGER = str(99 * 86_400_000)
@@ -224,7 +227,7 @@ def test_a_voter_that_came_back_during_a_prompt_keeps_its_data(
 
     machines.copies = {"trades-0": {**COPY, "fault": "a flipped bit"}}
     monkeypatch.setattr(restore.tasks, prompt, answer)
-    assert "still there on kafka2" in refused(capsys)
+    assert "still exist on kafka2" in refused(capsys)
     assert set(machines.done) == done
 
 
@@ -235,7 +238,7 @@ def test_the_gate_holds_an_empty_broker_until_the_tree_is_complete(machines, tmp
     command, data = command.replace("chown kafka:", "true"), tmp_path / "kafka/data"
     assert whose.stranger(data, "") == ""
     subprocess.run(command, shell=True, check=True)
-    assert "knows no cluster" in whose.stranger(data, "")
+    assert "has no cluster" in whose.stranger(data, "")
     assert whose.stranger(data, "mine") == ""
     meta = data / "meta.properties"
     assert meta.read_text() == "version=0\nbroker.id=3\ncluster.id=mine\n"
@@ -320,7 +323,7 @@ def test_a_file_that_is_no_backup_ends_with_2(
 ) -> None:
     monkeypatch.setattr(connect, "begin", lambda _: LAB)
     (tmp_path / "other").write_text("text")
-    for name, why in (("other", "is no backup"), ("nowhere", "No such file")):
+    for name, why in (("other", "not a backup"), ("nowhere", "No such file")):
         with pytest.raises(SystemExit) as ended:
             restore.main(str(tmp_path / name), False)
         assert ended.value.code == 2

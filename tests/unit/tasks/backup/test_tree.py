@@ -60,5 +60,5 @@ def test_a_zookeeper_that_goes_away_is_said(there: Tree, monkeypatch: pytest.Mon
         raise ConnectionLoss
 
     monkeypatch.setattr(Client, "get_async", lost)
-    with pytest.raises(OSError, match="ZooKeeper cannot be asked: ConnectionLoss"):
+    with pytest.raises(OSError, match="cannot query ZooKeeper: ConnectionLoss"):
         tree.read(["a:1"])

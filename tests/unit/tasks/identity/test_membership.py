@@ -172,7 +172,7 @@ def test_a_port_that_still_serves_is_not_closed(cluster, monkeypatch):
 def test_a_deploy_refuses_a_foreign_folder(cluster, tmp_path, monkeypatch):
     from pyinfra.api.exceptions import DeployError
 
-    from tests.unit.roles.test_before import refuse
+    from tests.unit.roles.before_base import refuse
 
     ours = replace(verify_base.lab(), security=cluster.security)
     theirs = replace(ours, security=Security(tmp_path / "other"))

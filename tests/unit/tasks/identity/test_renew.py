@@ -46,7 +46,7 @@ def test_a_machine_that_cannot_be_asked_is_said_and_never_good(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def away(*_: object, **__: object) -> str:
-        raise OSError("cannot be asked over SSH: no route")
+        raise OSError("unreachable over SSH: no route")
 
     monkeypatch.setattr(connect, "run", away)
     for task in (lambda: certs.main(as_json=True), lambda: renew.main("all")):

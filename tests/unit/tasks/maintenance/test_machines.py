@@ -55,7 +55,7 @@ def boots(monkeypatch: pytest.MonkeyPatch, *answers: str) -> list[str]:
             raise OSError("the connection went with the machine")
         last[0] = next(ids, last[0])
         if not last[0]:
-            raise OSError("kafka1: cannot be asked over SSH")
+            raise OSError("kafka1: unreachable over SSH")
         return f"{last[0]}\n"
 
     monkeypatch.setattr(connect, "run", run)
@@ -74,7 +74,7 @@ def test_a_machine_that_does_not_boot_stops_all(
     now: str, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     boots(monkeypatch, "a", now)
-    with pytest.raises(Stopped, match=f"kafka1 {why} within 0 s: look at its console"):
+    with pytest.raises(Stopped, match=f"kafka1 {why} within 0 s: check its console"):
         taker(0.0).reboot(STEP)
 
 
@@ -244,4 +244,4 @@ def test_a_machine_that_does_not_say_what_it_needs_is_not_called_done(
     monkeypatch.setattr(Roll, "look", lambda _: captured.seen("healthy"))
     monkeypatch.setattr(machines, "look", lambda *_: {"kafka1": OSError("no answer")})
     assert machines.Reboots(LAB, {}, "kafka1", 60, Lock(LAB, (), "a test")).run(yes=True) == 1
-    assert "what is due on kafka1 is not known" in capsys.readouterr().out
+    assert "pending changes on kafka1 are unknown" in capsys.readouterr().out

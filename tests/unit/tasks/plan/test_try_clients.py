@@ -21,11 +21,11 @@ def test_the_clients_of_a_good_inventory_can_be_made(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("patch", "accepted", "says"),
     [
-        ("feed: {settings: {acks: 1}}", "feed.settings.acks", "feed.settings: no client"),
+        ("feed: {settings: {acks: 1}}", "feed.settings.acks", "feed.settings: cannot create"),
         (
             "consumers: {collector: {settings: {fetch.max.bytes: 1000}}}",
             "",
-            "consumers.collector.settings: no client",
+            "consumers.collector.settings: cannot create",
         ),
     ],
 )

@@ -57,7 +57,7 @@ class Kafka:
     def under_way(self, _: object) -> dict[Place, Reassignment]:
         self.looks += 1
         if self.looks == 2:
-            raise ConnectionError("the brokers have no controller just now")
+            raise ConnectionError("there is no active controller")
         if self.moves and self.looks > 3:
             self.held.update(self.going)
             self.going.clear()
@@ -157,7 +157,7 @@ def test_an_interruption_takes_back_what_is_half_way(
 def test_what_stands_still_is_taken_back(kafka: Kafka, monkeypatch: pytest.MonkeyPatch) -> None:
     kafka.moves = False
     monkeypatch.setattr(movement, "STILL", 0.05)
-    with pytest.raises(Stopped, match="nothing moved"):
+    with pytest.raises(Stopped, match="no progress"):
         made().run(Lock())  # type: ignore[arg-type]
     assert kafka.going == {}
 
@@ -192,7 +192,7 @@ def test_no_step_begins_while_a_copy_is_out_of_sync(
     ill = replace(seen, topics=TopicsSeen({"trades": replace(trades, partitions=behind)}))
     monkeypatch.setattr(Movement, "look", lambda _: ill)
     monkeypatch.setattr(movement, "GATE", 0.0)
-    with pytest.raises(Stopped, match="not whole") as stopped:
+    with pytest.raises(Stopped, match="not healthy") as stopped:
         made().run(Lock())  # type: ignore[arg-type]
     assert "trades" in str(stopped.value.findings[0])
     assert kafka.steps == []

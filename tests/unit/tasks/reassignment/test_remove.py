@@ -91,7 +91,7 @@ def test_a_dry_run_shows_what_would_be_moved(
     assert add.main("kafka3", dry=True, rate="32MB", yes=True) == 0
     shown = capsys.readouterr().out
     assert "trades  0-2         kafka1  kafka3   6 GB" in shown
-    assert "3 copies, 6 GB" in shown
+    assert "3 replicas, 6 GB" in shown
     assert "about 3 min" in shown
 
 
@@ -110,7 +110,7 @@ def test_no_copy_stays_on_a_machine_that_is_down_for_days(
     monkeypatch.setattr(add, "show", lambda _, found, *__: moves.extend(found))
     with pytest.raises(SystemExit):
         add.main("kafka1", dry=True, rate="32MB", yes=True)
-    assert "keeps 3 copies, and 2 brokers would be left" in capsys.readouterr().err
+    assert "has 3 replicas, and 2 brokers would be left" in capsys.readouterr().err
     monkeypatch.setattr(Movement, "look", lambda _: seen)
     assert add.main("kafka1", dry=True, rate="32MB", yes=True) == 0
     places = {(t.name, n): p.replicas for t in two.values() for n, p in enumerate(t.partitions)}

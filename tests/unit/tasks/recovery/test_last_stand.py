@@ -41,14 +41,14 @@ def test_a_command_that_succeeds_is_believed(tmp_path: Path) -> None:
     of = cluster(tmp_path, kafka1=f"[touch, {mark}]", kafka2="['true']")
     said = fenced(of, yes=True)
     assert mark.exists()
-    assert "kafka1: is off" in said
-    assert "kafka2: is off" in said
+    assert "kafka1: switched off" in said
+    assert "kafka2: switched off" in said
 
 
 @pytest.mark.parametrize(
     ("words", "why"),
     [
-        ("[sh, -c, 'echo no such plug >&2; exit 3']", "ended with 3: no such plug"),
+        ("[sh, -c, 'echo no such plug >&2; exit 3']", "exited with 3: no such plug"),
         ("[no-such-program-at-all]", "No such file"),
         ("[sleep, '30']", "timed out"),
     ],
@@ -68,7 +68,7 @@ def test_a_command_that_fails_ends_it(
     assert ended.value.code == 1
     assert "kafka1 could not be fenced" in said
     assert why in said
-    assert "take hosts.kafka1.fence out" in said
+    assert "remove hosts.kafka1.fence" in said
     assert time.monotonic() - began < 30, "its sleep"
 
 
@@ -78,7 +78,7 @@ def test_without_a_command_the_operators_word_counts(tmp_path: Path) -> None:
 
 def test_who_has_a_command_need_not_be_named(tmp_path: Path) -> None:
     of = cluster(tmp_path, kafka1="['true']")
-    assert "kafka1: is off" in fenced(of, off="kafka2", yes=True)
+    assert "kafka1: switched off" in fenced(of, off="kafka2", yes=True)
 
 
 def test_one_that_is_not_named_ends_it_before_anybody_is_switched_off(
@@ -123,11 +123,11 @@ def test_one_that_still_answers_may_be_fenced_and_must_be_silent_then(tmp_path: 
     of = cluster(tmp_path, kafka1="['true']")
     well = Sight(holds=True, epoch=3, zxid=7)
     cut = Sight(complaint="no route", answers=frozenset({2181}))
-    seen = {"kafka1": cut, "kafka2": Sight(complaint="it answers to nothing"), "kafka3": well}
+    seen = {"kafka1": cut, "kafka2": Sight(complaint="no response on any port"), "kafka3": well}
     assert isinstance(last_stand(of, "kafka3", seen), Narrow)
     after = last_stand(of, "kafka3", seen, fenced=True)
     assert isinstance(after, Refused)
-    assert "kafka1 lives" in after.why
+    assert "kafka1 is alive" in after.why
     without = last_stand(cluster(tmp_path), "kafka3", seen)
     assert isinstance(without, Refused)
 
@@ -141,7 +141,7 @@ def test_nothing_is_narrowed_before_all_others_are_off_and_silent(
 ) -> None:
     mark = tmp_path / "mark"
     of = cluster(tmp_path, kafka1=f"[touch, {mark}]", kafka2="['true']")
-    away, well = Sight(complaint="it answers to nothing"), Sight(holds=True, epoch=3, zxid=7)
+    away, well = Sight(complaint="no response on any port"), Sight(holds=True, epoch=3, zxid=7)
     seen = {"kafka1": away, "kafka2": away, "kafka3": well}
     narrowed = []
 
@@ -156,7 +156,7 @@ def test_nothing_is_narrowed_before_all_others_are_off_and_silent(
     if returns:
         with pytest.raises(SystemExit):
             laststand._begin(of, console, "kafka3", [], True, seen)
-        assert "it changed meanwhile" in capsys.readouterr().err
+        assert "because the cluster changed meanwhile" in capsys.readouterr().err
         assert not narrowed
     else:
         assert laststand._begin(of, console, "kafka3", [], True, seen) == 0

@@ -10,7 +10,7 @@ from rich.console import Console
 
 from standfastctl.cluster.observed.seen import Narrowed
 from standfastctl.tasks.recovery import ensemble, rejoin
-from tests.unit.cluster.recovery.test_ensemble import Seen, inside, there
+from tests.unit.cluster.recovery.ensemble_base import Seen, inside, there
 from tests.unit.verify_base import lab
 
 Steps = list[tuple[str, ...]]

@@ -29,7 +29,7 @@ from tests.unit.inventory_base import loaded
 from tests.unit.kafka_base import OFFSET_FETCH, Kafka
 
 HOSTS = ("kafka1", "kafka2", "kafka3")
-AWAY = "cannot be asked over SSH: timed out"
+AWAY = "unreachable over SSH: timed out"
 TORN = "00.log: the batch at byte 7 fails its checksum"
 
 
@@ -87,7 +87,7 @@ def test_one_that_was_named_as_in_sync_and_not_elected_is_elected_still() -> Non
     plan = election(found)
     assert plan == Election("kafka2", 9346, None)
     assert lost(found, plan) == (
-        "trades/3: kafka2 is in sync, and nobody elected it yet: no more is lost by that"
+        "trades/3: kafka2 is in sync, but has not been elected yet: electing it loses nothing more"
     )
     unread = election(stranded(isr=("kafka2",), copies={}))
     assert isinstance(unread, Election), "that its disk cannot be read is no obstacle"
@@ -109,14 +109,14 @@ def test_the_suggested_rescue_keeps_the_hosts_that_were_called_destroyed():
 
 def test_nobody_is_to_be_switched_on_where_every_replica_is_destroyed() -> None:
     found = stranded(replicas=HOSTS[:2], copies={}, silent=dict.fromkeys(HOSTS[:2], AWAY))
-    assert election(found, ["kafka1"]).endswith("switch on whoever holds one")
+    assert election(found, ["kafka1"]).endswith("switch on a host that has one")
     assert election(found, HOSTS[:2]).endswith("standfastctl replace kafka1,kafka2 --discard")
 
 
 def test_a_host_that_answers_is_not_destroyed(
     cluster: Cluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    for name, why in (("kafka2", "it answers"), ("kafka9", "no such host")):
+    for name, why in (("kafka2", "it is reachable"), ("kafka9", "no such host")):
         with pytest.raises(SystemExit) as ended:
             rescue._destroyed(cluster, name, [stranded()])
         assert ended.value.code == 2
@@ -189,31 +189,31 @@ HELD = {**stranded().copies, "kafka1": Copy(14, 9402, 9402)}
 REFUSED: dict[str, tuple[Stranded, tuple[str, ...]]] = {
     "the machine of an in-sync copy answers": (
         stranded(copies=HELD, silent={}),
-        ("kafka1 has all of it, and its machine answers: start its broker",
+        ("kafka1 has a complete replica, and its machine is up: start its broker",
          "journalctl -u kafka.service on kafka1"),
     ),
     "two machines of in-sync copies answer": (
         stranded(isr=("kafka1", "kafka2"), copies=HELD, silent={}, alive=frozenset({"kafka3"})),
-        ("kafka1 and kafka2 has all of it",),
+        ("kafka1 and kafka2 has a complete replica",),
     ),
     "another copy could not be asked": (
         stranded(copies={"kafka2": Copy(14, 9346)}, silent={"kafka1": AWAY, "kafka3": AWAY}),
-        ("kafka3 could not be asked, and may hold more: switch it on first",),
+        ("kafka3 could not be reached, and may hold more records: switch it on first",),
     ),
     "no machine can be asked": (
         stranded(copies={}, silent=dict.fromkeys(HOSTS, AWAY)),
-        ("no copy can be used: ", f"kafka1: {AWAY}; kafka2: {AWAY}", "switch on whoever holds one"),
+        ("no usable replica: ", f"kafka1: {AWAY}; kafka2: {AWAY}", "switch on a host that has one"),
     ),
-    "every copy is damaged": (
+    "every replica is damaged": (
         stranded(copies={"kafka2": Copy(fault=TORN), "kafka3": Copy(fault="holds no segment")}),
-        ("no copy can be used: ", f"kafka2: {TORN}; kafka3: holds no segment; kafka1: {AWAY}"),
+        ("no usable replica: ", f"kafka2: {TORN}; kafka3: holds no segment; kafka1: {AWAY}"),
     ),
     "there is one replica, and it is away": (
-        stranded(replicas=("kafka1",), copies={}), (f"no copy can be used: kafka1: {AWAY}",),
+        stranded(replicas=("kafka1",), copies={}), (f"no usable replica: kafka1: {AWAY}",),
     ),
     "the best copy's broker is down": (
         stranded(alive=frozenset({"kafka3"})),
-        ("kafka2 has the most of it, and its broker is not registered: start it",
+        ("kafka2 has the most complete replica, but its broker is not registered: start it",
          "journalctl -u kafka.service on kafka2"),
     ),
 }  # fmt: skip
@@ -238,7 +238,7 @@ def cost(**more: Any) -> tuple[int | None, str]:
     return plan.known, lost(found, plan)
 
 
-BEGIN = "trades/3: what was acknowledged from offset 9346 on is lost for the log"
+BEGIN = "trades/3: records acknowledged from offset 9346 on are lost from the log"
 
 
 @pytest.mark.parametrize("read", [{}, {"collector": 9346}, {"collector": 12}])
@@ -246,7 +246,7 @@ def test_where_nobody_knows_of_more_the_ledger_is_named(read: dict[str, int]) ->
     known, said = cost(read=read)
     assert known is None
     assert said == (
-        f"{BEGIN}; nobody that could be asked knows of any. A feed's ledger does: "
+        f"{BEGIN}; no reachable machine knows of any. To check against a feed's ledger: "
         "standfastctl audit"
     )
 
@@ -255,8 +255,8 @@ def test_what_a_consumer_had_read_is_lost_for_the_log_and_not_for_its_sink() -> 
     known, said = cost(read={"collector": 9402, "mine": 9400, "slow": 9346})
     assert known == 9402
     assert said == (
-        f"{BEGIN}: offsets 9346 to 9401 at least, 56; the sinks of collector and mine hold what "
-        "they had read of it"
+        f"{BEGIN}: offsets 9346 to 9401 at least, 56; the sinks of collector and mine keep those "
+        "that they had read"
     )
 
 
@@ -275,7 +275,7 @@ def test_every_copy_is_shown() -> None:
     copies = {"kafka2": Copy(14, 9346, 9340), "kafka3": Copy(high=9120, fault=TORN)}
     show(Console(file=out, width=120), [stranded(copies=copies)])
     title, *lines = [line.split() for line in out.getvalue().splitlines()]
-    assert " ".join(title) == "partition host in sync last epoch end offset acknowledged to"
+    assert " ".join(title) == "partition host in sync last epoch end offset high watermark"
     assert lines == [
         ["trades/3", "kafka1", "yes", "?", "?", "?"],
         ["trades/3", "kafka2", "no", "14", "9,346", "9,340"],
@@ -315,9 +315,9 @@ def test_what_is_to_be_elected(elect: str, wanted: list[str]) -> None:
 @pytest.mark.parametrize(
     ("elect", "says"),
     [
-        ("trades/4", "trades/4: is not without a leader; these are: trades/3, trades/5"),
-        ("trades/3,all", "all: is not without a leader"),
-        ("trades", "trades: is not without a leader"),
+        ("trades/4", "trades/4: not an offline partition; offline are: trades/3, trades/5"),
+        ("trades/3,all", "all: not an offline partition"),
+        ("trades", "trades: not an offline partition"),
         (" , ", "--elect names no partition"),
     ],
 )
@@ -360,14 +360,16 @@ def test_a_host_that_answers_nonsense_was_not_asked(
     copies, silent = rescue._copies(cluster, ["trades-3"])
     assert copies["kafka2"] == {"trades-3": Copy(14, 7, 6)}
     assert set(copies) == {"kafka2", "kafka3"}
-    assert silent["kafka1"].startswith("an answer that makes no sense")
+    assert silent["kafka1"].startswith("an invalid response")
 
 
 @pytest.mark.parametrize(
     ("waits", "then"),
     [
-        (["kafka2", "witness1"], "switch the silent machines on; where that cannot be done soon: "
-         "standfastctl last-stand kafka2"),
+        (["kafka2", "witness1"], (
+"switch the unreachable machines on; if that cannot be done soon: standfastctl "
+"last-stand kafka2"
+)),
         ([], "standfastctl status"),
     ],
 )  # fmt: skip
@@ -388,7 +390,7 @@ def test_without_a_quorum_the_next_step_is_another_command(
     with pytest.raises(SystemExit):
         rescue.main(elect="", gone="", yes=False)
     assert capsys.readouterr().err.splitlines() == [
-        "standfast: rescue: no ZooKeeper serves: there is no quorum, or none is in reach",
+        "standfast: rescue: ZooKeeper is not serving: it has no quorum, or is unreachable",
         f"standfast: next: {then}",
     ]
 

@@ -81,7 +81,7 @@ def test_what_two_hosts_kept_is_sent_once_and_in_its_order(it):
     assert "kafka3 trades/0 1 to 4 3 acknowledged" in text
     assert len(payloads(it.log)) == 3
     code, text = it.salvage("all")
-    assert (code, "3 records were sent again" in text) == (0, True)
+    assert (code, "3 records were resent" in text) == (0, True)
     assert payloads(it.log) == [b"a", b"new", b"b", b"same", b"c", b"same"]
     assert not list(it.folder.glob("*/salvage/*"))
 

@@ -59,7 +59,7 @@ def take(cluster: Cluster, word: str) -> str:
 
 
 def test_the_key_that_was_named_is_taken_for_that_machine_alone(lab: Lab) -> None:
-    with pytest.raises(OSError, match="cannot be asked over SSH"):
+    with pytest.raises(OSError, match="unreachable over SSH"):
         connect.run(lab.cluster, "kafka2", "true")
     other = lab.known.read_text().splitlines()[0]
     said = take(lab.cluster, fingerprint(lab.new.public))
@@ -79,7 +79,7 @@ def test_another_key_or_nobodys_word_changes_nothing(
     before = lab.known.read_text()
     monkeypatch.setattr("sys.stdin", io.StringIO("yes\n"))  # no terminal
     for word, code, sentence in (
-        (fingerprint(lab.old), 1, "is it the machine that you mean?"),
+        (fingerprint(lab.old), 1, "is this the right machine?"),
         ("", 2, f"--key {fingerprint(lab.new.public)}"),
     ):
         with pytest.raises(SystemExit) as ended:

@@ -48,7 +48,7 @@ def test_no_broker_restarts_before_the_last_one_is_back_and_in_sync():
     assert decide.unready(KRAFT, seen()) == ""
     assert "does not run with" in decide.unready(KRAFT, seen(), [("kafka1", SETS["kafka1"][1])])
     behind = verify_base.topics(late=TopicSeen("late", (Partition(1, (1, 2, 3), (1, 3)),)))
-    assert "not in sync" in decide.unready(KRAFT, replace(seen(), topics=behind))
+    assert "out of sync" in decide.unready(KRAFT, replace(seen(), topics=behind))
 
 
 def test_the_brokers_restart_in_turn(monkeypatch):

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import dataclasses
 import io
+import json
+import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from types import SimpleNamespace
@@ -12,28 +13,19 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from standfastctl import connect
-from standfastctl.cluster.observed.seen import BARE
+from standfastctl import connect, tasks
 from standfastctl.cluster.replace.route import Loss, Route
+from standfastctl.cluster.system.system import Program, System
 from standfastctl.tasks.deploy import Part
 from standfastctl.tasks.replace import arrival, copies, host_key, replace
 from standfastctl.tasks.replace.replace import Replacement
 from tests.unit.snapshots_base import LAB, seen
+from tests.unit.tasks.replace.replace_base import looks
+from tests.unit.verify_base import lab
 
 FIRST = ["host key", "measure", "old is off", "gone", "record"]
 FILLED = ["throttle", Part.SERVICES, "rejoin", "copies", "settle", "no throttle", Part.ALL]
 LAST = ["sinks", "record goes", "verify"]
-
-
-def looks(monkeypatch: pytest.MonkeyPatch, state: str, *bare: str, **kafka2: bool) -> None:
-    """Let every look show that state, with these machines bare, or with kafka2 changed."""
-    found = seen(state)
-    machines = dict(found.machines)
-    if kafka2:
-        machines["kafka2"] = dataclasses.replace(machines["kafka2"], **kafka2)
-    unasked = {**found.unasked, **dict.fromkeys(bare, BARE)}
-    found = dataclasses.replace(found, machines=machines, unasked=unasked)
-    monkeypatch.setattr(Replacement, "look", lambda _: found)
 
 
 @pytest.fixture
@@ -129,11 +121,13 @@ def test_a_sink_that_could_not_be_asked_is_not_called_whole(monkeypatch):
     monkeypatch.setattr(replace, "show", lambda *_: None)
     monkeypatch.setattr(replace.auditing, "audit", lambda *_: found)
     monkeypatch.setattr(replace.tasks, "rendered", lambda _: {})
-    with pytest.raises(OSError, match="not every host could be asked what collector lacks"):
+    with pytest.raises(
+        OSError, match="cannot tell what collector is missing: some hosts are unreachable"
+    ):
         Replacement(LAB, Console(file=io.StringIO()), ["kafka2"], 1, None).sinks()
 
 
-@pytest.mark.parametrize("ended", [OSError("it stood still"), KeyboardInterrupt(), SystemExit(1)])
+@pytest.mark.parametrize("ended", [OSError("it is stuck"), KeyboardInterrupt(), SystemExit(1)])
 @pytest.mark.parametrize("at", ["deploy", "copies"])
 def test_the_throttle_goes_however_it_ends(
     at: str, ended: BaseException, done: list[str], monkeypatch: pytest.MonkeyPatch
@@ -223,3 +217,38 @@ def test_what_makes_no_sense_ends_with_2(
         replace.main(words[0], False, "", words[1], False)
     assert ended.value.code == 2
     assert sentence in capsys.readouterr().err
+
+
+APT = frozenset({"apt-get"})
+PYTHON = {"python3": Program("/usr/bin/python3", (3, 11))}
+
+
+@pytest.mark.parametrize(
+    ("system", "package"),
+    [
+        (System(id="debian", codename="bookworm", tools=APT), "python3"),
+        (System(id="ubuntu", codename="jammy", tools=APT), "python3.11"),
+        (System(id="debian", codename="bookworm", tools=APT, programs=PYTHON), None),
+        (System(id="rocky"), None),
+    ],
+)
+def test_python_is_installed_only_where_it_is_missing_and_apt_brings_it(
+    system: System,
+    package: str | None,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    ran: list[str] = []
+    cells = [
+        {"machine": "kafka1", "check": "SELinux is off", "outcome": "unusual", "text": "enforcing"},
+        {"machine": "kafka1", "check": "a disk", "outcome": "failed", "text": "too small"},
+    ]
+    monkeypatch.setattr(arrival, "system", lambda *_: system)
+    monkeypatch.setattr(connect, "run", lambda _, name, command, seconds: ran.append(command))
+    monkeypatch.setattr(
+        subprocess, "run", lambda *_, **__: SimpleNamespace(stdout=json.dumps(cells))
+    )
+    with pytest.raises(SystemExit):
+        arrival.measure(lab(), tasks.console(), ["kafka1"], "again")
+    assert [f"install {package};" in command for command in ran] == [True] * bool(package)
+    assert "kafka1: SELinux is off: enforcing" in capsys.readouterr().out

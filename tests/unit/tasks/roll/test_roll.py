@@ -11,13 +11,14 @@ from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll.due import Due
 from standfastctl.tasks.lock import Held
 from standfastctl.tasks.roll.roll import Roll
+from standfastctl.tasks.roll.screen import View
 from standfastctl.tasks.roll.step import Stepper, Stopped
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
 
 LAB = verify_base.lab()
 SETS = {name: verify_base.sets(name) for name in LAB.voters}
-AWAY = {"complaint": "cannot be asked over SSH: timed out"}
+AWAY = {"complaint": "unreachable over SSH: timed out"}
 
 
 def roll(monkeypatch: pytest.MonkeyPatch, answers: dict[str, Any]) -> Roll:
@@ -40,8 +41,8 @@ def test_a_roll_that_no_machine_answers_says_so_and_never_that_nothing_is_to_do(
         rolled(monkeypatch, *LAB.voters)
     assert ended.value.code == 1
     said = capfd.readouterr()
-    assert "kafka1: cannot be asked over SSH" in said.out.splitlines()[0]
-    assert "no machine could be asked" in said.err
+    assert "kafka1: unreachable over SSH" in said.out.splitlines()[0]
+    assert "all machines are unreachable" in said.err
     assert "nothing to roll" not in said.out
 
 
@@ -50,9 +51,10 @@ def test_a_roll_says_first_what_it_could_not_ask(
 ) -> None:
     assert rolled(monkeypatch, "witness1") == 1
     first, last = capfd.readouterr().out.splitlines()
-    assert "witness1: cannot be asked" in first
-    assert (
-        last == "what is due on witness1 is not known; elsewhere every process runs what is staged"
+    assert "witness1: unreachable" in first
+    assert last == (
+        "pending changes on witness1 are unknown; elsewhere every process runs the staged "
+        "configuration"
     )
     assert rolled(monkeypatch) == 0
 
@@ -62,7 +64,7 @@ def test_a_roll_needs_more_than_ssh(
 ) -> None:
     with pytest.raises(SystemExit):
         rolled(monkeypatch, by="kafka1")
-    assert "reaches neither Kafka (9092) nor ZooKeeper (2181): open" in capfd.readouterr().err
+    assert "cannot reach Kafka (9092) or ZooKeeper (2181): open" in capfd.readouterr().err
 
 
 def test_without_a_dead_machine_all_is_rolled_but_what_needs_it(
@@ -79,7 +81,7 @@ def test_without_a_dead_machine_all_is_rolled_but_what_needs_it(
     outdate(machines["kafka1"]["sets"]["kafka"])
     assert going.run(yes=True) == 1
     said = " ".join(capfd.readouterr().out.split())
-    assert said.endswith("a write needs meanwhile; switch kafka2 on first")
+    assert said.endswith("fall below min ISR during the restart; switch kafka2 on first")
     for service in ("zookeeper", "probe", "collector"):
         outdate(machines["kafka1"]["sets"][service])
     assert [s.service for s in going.order(going.look())] == ["zookeeper", "probe", "collector"]
@@ -113,10 +115,12 @@ def test_each_step_waits_for_its_gate(
         assert step
         assert step.name == "kafka on kafka1"
         going.done.append(step)
-        with pytest.raises(Stopped, match="is due again though it was made live"):
+        with pytest.raises(Stopped, match="who changes it"):
             going.next()
         return
-    with pytest.raises(Stopped, match="kafka on kafka1 is next, and its gate did not open") as stop:
+    with pytest.raises(
+        Stopped, match="kafka on kafka1 is next, but it is not safe to proceed"
+    ) as stop:
         going.next()
     assert "broker 2" in str(stop.value.findings[0])
 
@@ -137,7 +141,9 @@ def test_a_roll_makes_live_only_what_it_showed(monkeypatch: pytest.MonkeyPatch) 
     assert step.name == "kafka on kafka1"
     here = answers["machines"]["kafka1"]["sets"]["kafka"]
     here["staged"] = here["running"]
-    with pytest.raises(Stopped, match="kafka on kafka2 is due now, and was not when this roll"):
+    with pytest.raises(
+        Stopped, match="kafka on kafka2 has a pending change that it did not have when this roll"
+    ):
         going.next()
 
 
@@ -150,3 +156,11 @@ def test_no_step_is_taken_after_another_roll_took_the_lock(monkeypatch: pytest.M
     monkeypatch.setattr(Stepper, "take", lambda *_: pytest.fail("it went on"))
     with pytest.raises(Stopped, match="ops@desk"):
         going.take(Due("kafka1", "kafka", "kafka.service", "restart", "new", "old"))
+
+
+@pytest.mark.parametrize("text", ["row[price] -> row[amount]", 're.split("[/,]", row)', "a:id:b"])
+def test_no_text_is_read_as_markup(text, capsys):
+    view = View({})
+    view.table([Due("kafka1", "script", "", "restart", "new", "old", (text,))])
+    view.console.print(text)
+    assert capsys.readouterr().out.count(text) == 2

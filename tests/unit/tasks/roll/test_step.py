@@ -48,7 +48,7 @@ def test_a_host_that_cannot_be_asked_keeps_its_new_set(monkeypatch: pytest.Monke
     why = "systemd did not answer within 10 s"
     stop = settled(monkeypatch, machines={}, unasked={"kafka1": why})
     assert not isinstance(stop, Unwell)
-    assert "kafka1 did not say within 0 s how kafka on kafka1 is" in str(stop)
+    assert "kafka1 did not report on kafka on kafka1" in str(stop)
     assert why in str(stop.findings[0])
 
 
@@ -81,7 +81,7 @@ def test_a_gate_that_reads_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_what_is_ill_elsewhere_puts_nothing_back(monkeypatch: pytest.MonkeyPatch) -> None:
     stop = settled(monkeypatch, DONE, voters=captured.seen("zookeeper-out-of-sync").voters)
     assert not isinstance(stop, Unwell)
-    assert "kafka on kafka1 is well, the rest was not" in str(stop)
+    assert "kafka on kafka1 is up; the cluster did not" in str(stop)
 
 
 def test_a_process_is_well_after_several_healthy_looks_in_a_row(
@@ -181,7 +181,7 @@ def test_a_process_that_is_not_well_gets_back_its_set_and_the_new_one_is_never_g
     monkeypatch.setattr(connect, "run", lambda *words, seconds: ran.append(words[-1]) or "")
     monkeypatch.setattr(Journal, "write", lambda *_, **__: None)
     monkeypatch.setattr(Stepper, "settle", settle)
-    with pytest.raises(Stopped, match="was not well; what it ran before was put back"):
+    with pytest.raises(Stopped, match="; it was rolled back"):
         Stepper(LAB, {}, 0.0, Journal(LAB), View({})).take(STEP, "1 of 1")
     changes = [command for command in ran if "ln -sfn" in command]
     restart = commands.restart

@@ -14,10 +14,10 @@ from standfastctl.queries import ask
 from standfastctl.tasks.status import status as task
 from tests.unit import snapshots_base as captured
 from tests.unit.spools_base import answer, state
-from tests.unit.tasks.status.test_status import LAB, SETS, drawn, status
+from tests.unit.tasks.status.status_base import LAB, SETS, drawn, status
 from tests.unit.verify_base import ARTIFACTS
 
-REFUSED = "does not answer at 127.0.0.1:8470: timed out"
+REFUSED = "is not responding at 127.0.0.1:8470: timed out"
 
 
 def app1(spool=None, unit=(), **changes):
@@ -29,7 +29,7 @@ def app1(spool=None, unit=(), **changes):
 
 
 FAULTS = {
-    "off": (lambda: {"complaint": "cannot be asked over SSH"}, "switch app1 on"),
+    "off": (lambda: {"complaint": "unreachable over SSH"}, "switch app1 on"),
     "bare": (lambda: {"complaint": BARE}, "standfastctl deploy"),
     "not installed": (lambda: app1(unit={"LoadState": "not-found"}), "standfastctl deploy"),
     "nonsense": (lambda: app1(spools={"trades": {}}), "switch app1 on, or fix SSH"),
@@ -73,8 +73,10 @@ def test_the_clusters_recovery_comes_first(cluster):
     alone = status(cluster).verdict
     for name in ("off", "bare", "old") if alone.state != "full" else ():
         found = judged(cluster, fault(name)).verdict
-        assert (found.headline, found.causes[:-1]) == (alone.headline, alone.causes)
-        assert "app1" in found.causes[-1].what
+        faults = sum(cause.state != "full" for cause in alone.causes)
+        others = found.causes[:faults] + found.causes[faults + 1 :]
+        assert (found.headline, others) == (alone.headline, alone.causes)
+        assert "app1" in found.causes[faults].what
 
 
 def test_the_backlog_is_shown_while_no_broker_answers():

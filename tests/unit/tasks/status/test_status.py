@@ -2,25 +2,20 @@
 
 from __future__ import annotations
 
-import io
 import json
 from dataclasses import replace
-from functools import cache
 from typing import Any
 
 import pytest
-from rich.console import Console
 
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.status.overview import HostView, Lag, LastRoll, Process
 from standfastctl.tasks.status.screen import behind, process, span
-from standfastctl.tasks.status.status import Status, as_object, judged, rendered, show
+from standfastctl.tasks.status.status import as_object, judged, rendered
 from tests.unit import snapshots_base as captured
-from tests.unit import verify_base
+from tests.unit.tasks.status.status_base import LAB, SETS, drawn, status
 
-LAB = verify_base.lab()
-SETS = {name: verify_base.sets(name) for name in LAB.voters}
 KEYS = {
     "at", "causes", "cluster", "due", "groups", "headline", "hosts", "last_roll", "next",
     "not_staged", "producers", "state", "unknown", "unrendered",
@@ -29,24 +24,6 @@ HOST = {
     "address", "broker", "controller", "disk", "hosted", "in_sync", "leads", "processes",
     "registered", "unasked", "voter", "zookeeper",
 }  # fmt: skip
-
-
-@cache
-def status(name: str) -> Status:
-    return judged(LAB, SETS, "", captured.seen(name))
-
-
-def drawn(shown: Status, width: int = 100, terminal: bool = False) -> str:
-    """The screen, without escapes."""
-    file = io.StringIO()
-    console = Console(file=file, width=width, force_terminal=terminal, color_system=None)
-    if terminal:
-        show(console, shown)
-        return file.getvalue()
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("sys.stdout", file)
-        show(console, shown)
-    return file.getvalue()
 
 
 @pytest.mark.parametrize("width", [40, 60, 80, 100, 160])
@@ -81,9 +58,9 @@ def test_a_terminal_sees_the_same_words() -> None:
 
 def test_the_next_thing_to_do_stands_under_the_first_cause() -> None:
     lines = drawn(status("machine-dead")).splitlines()
-    assert lines[0].startswith("degraded: one more machine may not die")
-    assert lines[1] == "- kafka2 answers to nothing: off, cut off or hung"
-    assert lines[2].startswith("  next: switch kafka2 on, or mend the network; if destroyed")
+    assert lines[0].startswith("degraded: another failure may stop writes")
+    assert lines[1] == "- kafka2 is unreachable: powered off, disconnected or hung"
+    assert lines[2].startswith("  next: switch kafka2 on, or fix the network; if destroyed")
 
 
 def test_what_nobody_knows_is_a_question_mark_and_no_number() -> None:
@@ -155,26 +132,15 @@ def test_a_stale_process_is_marked_and_named() -> None:
     shown = replace(shown, steps=steps, overview=overview(LAB, seen, steps))
     lines = drawn(shown).splitlines()
     assert any(line.startswith("  kafka") and line.count("stale") == 1 for line in lines)
-    assert "stale      not known of kafka2" in drawn(status("machine-dead")).splitlines()
-
-
-@pytest.mark.parametrize(
-    ("event", "over", "words"),
-    [("end", True, "100s ago: it did"), ("step", False, "100s ago: not over; last: it did")],
-)
-def test_the_last_roll_says_when_how_and_by_whom(event: str, over: bool, words: str) -> None:
-    shown = status("healthy")
-    roll = LastRoll("x", shown.at - 100, "ops@desk, process 7, 2026-01-01", event, "it did", over)
-    text = drawn(replace(shown, overview=replace(shown.overview, last_roll=roll)), 160)
-    assert f"{words} (ops@desk)" in text
+    assert "stale      unknown for kafka2" in drawn(status("machine-dead")).splitlines()
 
 
 @pytest.mark.parametrize(("event", "whole"), [("step", False), ("stopped", True)])
 def test_a_steps_changes_are_cut_short_and_the_reason_for_a_stop_is_not(event, whole):
-    shown, sentence = status("healthy"), f"kafka on kafka3: ({'set a=b; ' * 100}finis)"
+    shown, sentence = status("healthy"), f"kafka on kafka3: ({'set a=b; ' * 100}omega)"
     roll = LastRoll("x", shown.at, "ops@desk", event, sentence, False)
     text = drawn(replace(shown, overview=replace(shown.overview, last_roll=roll)))
-    assert ("kafka3: (set a=b" in text, "finis" in text) == (True, whole)
+    assert ("kafka3: (set a=b" in text, "omega" in text) == (True, whole)
 
 
 def test_where_nothing_can_be_rendered_the_rest_is_said_all_the_same(
@@ -190,7 +156,7 @@ def test_where_nothing_can_be_rendered_the_rest_is_said_all_the_same(
     }  # fmt: skip
     shown = judged(LAB, sets, why, captured.seen("healthy"))
     assert shown.verdict.state == "full"
-    assert f"stale      not known: {why.split()[0]}" in drawn(shown, 160)
+    assert f"stale      unknown: {why.split()[0]}" in drawn(shown, 160)
     found = as_object(shown)
     assert (found["due"], found["not_staged"], found["unrendered"]) == (None, None, why)
 

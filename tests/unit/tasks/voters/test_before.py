@@ -47,7 +47,7 @@ def test_a_witness_may_move_while_all_is_well(monkeypatch: pytest.MonkeyPatch) -
 def test_who_goes_must_be_there_to_be_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
     found = replace(healthy(), unasked={"witness2": "no answer"})
     why, after = refused(monkeypatch, found)
-    assert "witness2 does not answer over SSH (no answer)" in why
+    assert "witness2 is unreachable over SSH (no answer)" in why
     assert "standfastctl replace witness2" in after
 
 

@@ -25,17 +25,8 @@ from standfastctl.tasks.audit import audit as task
 from standfastctl.tasks.audit.refill import PAIRS, PART, dead_letters, parts, say_gone
 from standfastctl.tasks.audit.refill import main as refill_all
 from standfastctl.tasks.audit.screen import sentences, verdict
+from tests.unit.audit_base import answer
 from tests.unit.verify_base import lab
-
-NOTHING: dict[str, Any] = {
-    "topic": "trades", "partition": 0, "topic_id": "id", "first": 0, "start": 0, "end": 10,
-    "committed": 10, "log": [[0, 9]], "stored": [], "changed": [], "stray": [], "dead": {},
-    "cut": [], "open": None, "new": False, "highest": None, "complaint": "",
-}  # fmt: skip
-
-
-def answer(**more: Any) -> dict[str, Any]:
-    return {"host": "kafka1", "partitions": [{**NOTHING, **more}]}
 
 
 def only(*answers: dict[str, Any], unasked: dict[str, str] | None = None) -> Partition:
@@ -224,9 +215,7 @@ def test_a_missing_record_is_what_to_act_on_first() -> None:
 
 
 OPEN = {"offset": 9, "since": None, "behind": 6}
-BUT_FOR = (
-    "whole but for 2 dead letters: the sinks hold 8 records of the log; next: mend their cause"
-)
+BUT_FOR = "whole but for 2 dead letters: the sinks hold 8 records of the log; next: fix their cause"
 
 
 @pytest.mark.parametrize(

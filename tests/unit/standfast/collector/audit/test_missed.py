@@ -13,10 +13,9 @@ from typing import Any
 import pytest
 
 from standfast import clients
-from standfast.clients import default_settings
 from standfast.collector.audit import audit, refill, revive
 from standfast.collector.audit.together import Partition, together
-from standfast.collector.collect.config import Config, SinkConfig, reader
+from standfast.collector.collect.config import Config, reader
 from standfast.collector.collect.dead_letters import DeadLetters
 from standfast.common.servers.topic_log import Stretch, TopicLog
 from standfast.errors import Failure
@@ -26,33 +25,14 @@ from standfast.records import Record, content_hash, dead_letter_headers
 from standfastctl import connect
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit.into import IntoTopic, line
+from tests.unit import audit_base
+from tests.unit.audit_base import bring, config
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
 
+broker, kafka = audit_base.broker, audit_base.kafka  # fixtures
 TOPIC, DEAD = "trades", "trades.dead-letter"
 BAD = "not JSON: Expecting value: line 1 column 1 (char 0)"
-
-
-@pytest.fixture(scope="module")
-def broker() -> Kafka:
-    return Kafka()
-
-
-@pytest.fixture
-def kafka(broker: Kafka, monkeypatch: pytest.MonkeyPatch) -> Iterator[Kafka]:
-    """The broker inside knows no topic's id, nor its settings."""
-    for module in (audit, refill, revive):
-        monkeypatch.setattr(module, "topic_id", lambda bootstrap, topic: "id")
-    monkeypatch.setattr(audit, "_compacted", lambda config, topic: False)
-    yield broker
-
-
-def config(kafka: Kafka, folder: Path, topic: str, **more: Any) -> Config:
-    sink = SinkConfig("sqlite", folder / "sink.db")
-    return Config(
-        topic, topic, "kafka1", [topic], f"{topic}.dead", None, [kafka.bootstrap], folder,
-        {**default_settings("consumer"), "fetch.wait.max.ms": "5"}, {}, sink, **more,
-    )  # fmt: skip
 
 
 def audited(of: Config, **more: Any) -> Partition:
@@ -60,10 +40,6 @@ def audited(of: Config, **more: Any) -> Partition:
     asked = {"since": None, "until": None, **more}
     rows = list(audit.audited(of, of.topics[0], **asked))
     return together([{"host": of.instance, "partitions": rows}], {}).partitions[0]
-
-
-def bring(of: Config, *pairs: tuple[int, int]) -> refill.Done:
-    return refill.refill(of, {of.topics[0]: {0: Ranges(pairs)}})
 
 
 def test_a_sink_that_is_new_is_empty_and_can_be_filled(kafka: Kafka, tmp_path: Path) -> None:
@@ -244,7 +220,7 @@ def test_a_sink_that_takes_nothing_any_more_is_at_fault_and_no_record(
     kafka.send("nothing", b"{}", b"none", b"{}")
     bring(of, (0, 0))
     refuse(tmp_path, "TRUE")
-    with pytest.raises(Failure, match="sink: takes no record at all: no; mend it"):
+    with pytest.raises(Failure, match="sink: rejects every record: no; fix it"):
         bring(of, (0, 2))
     assert revive.letters(of) == {}
 

@@ -13,7 +13,7 @@ import pytest
 from confluent_kafka import KafkaError, Message, TopicPartition
 
 from standfast import clients
-from standfast.collector.collect import collector, standstill
+from standfast.collector.collect import collector, dead_letters, standstill
 from standfast.collector.collect.collector import leave_for_other_topics
 from standfast.collector.collect.config import load
 from standfast.collector.collect.dead_letters import DeadLetters, NotSent
@@ -21,8 +21,11 @@ from standfast.collector.collect.topic_ids import TopicIds
 from standfast.collector.sinks.base import Refused, Sink, Unavailable
 from standfast.collector.sinks.judging import Written
 from standfast.errors import Failure
-from standfast.records import Record, record_of
+from standfast.records import VALUE_LEFT_OUT, Record, record_of
 from standfast.supervision import Starts, Stop, Watchdog
+from tests.unit.kafka_base import Kafka, until
+from tests.unit.standfast.collector.collect.collect_base import FakeIds
+from tests.unit.standfast.collector.sinks.sinks_base import record
 
 
 class FakeConsumer:
@@ -116,22 +119,6 @@ class FakeSink:
 
     def close(self) -> None:
         self.events.append("sink closed")
-
-
-class FakeIds:
-    def __init__(self, *_: object) -> None:
-        self.new: dict[str, str] = {}
-        self.doubted = False
-
-    def doubt(self) -> None:
-        self.doubted = True
-
-    def of(self, topic: str) -> str:
-        return self.new.get(topic, "id-1")
-
-    def changed(self) -> dict[str, str]:
-        new, self.new = self.new, {}
-        return new
 
 
 class FakeLetters:
@@ -355,14 +342,14 @@ def test_a_sink_that_takes_nothing_any_more_is_away_and_makes_no_dead_letters(
     def mend() -> bool:
         nonlocal said
         said += capsys.readouterr().err
-        made.keeper.sink.unfit = "alarm sink-away-c: i stores nothing" not in said
+        made.keeper.sink.unfit = "alarm sink-away-c: i cannot store" not in said
         return bool(made.keeper.sink.stored)
 
     stop_when(made, mend)
     made.run()
     assert made.keeper.sink.stored == list(range(8))
     assert made.keeper.sink.buried == []
-    assert "over sink-away-c: i stores again" in said + capsys.readouterr().err
+    assert "over sink-away-c: i is storing records again" in said + capsys.readouterr().err
 
 
 def test_a_record_of_which_the_sink_takes_no_note_stands_still_and_heeds_a_stop(made: Made) -> None:
@@ -430,7 +417,7 @@ def test_partitions_that_come_during_a_wait_are_paused(made: Made) -> None:
     ("low", "offset", "alarm"),
     [
         (20, 20, "offsets 10 to 19 were deleted before they were read"),
-        (0, 3, "reading began again at offset 3, 10 was next"),
+        (0, 3, "reading resumed at offset 3 instead of 10"),
         (0, 12, None),  # a gap that a transaction left
         (0, 10, None),
     ],
@@ -529,3 +516,54 @@ def test_with_other_topics_it_stays_away_until_the_group_shares_anew(tmp_path: P
     assert stays_away("a", "b"), "the wait before was cut short"
     assert not stays_away("b", "a")
     assert stays_away("b")
+
+
+BAD = record(7, b"bad")
+
+
+@pytest.fixture
+def kafka() -> Kafka:
+    return Kafka(dead=1)
+
+
+@pytest.fixture
+def letters(kafka: Kafka) -> DeadLetters:
+    return DeadLetters({}, [kafka.bootstrap], "dead")
+
+
+def test_a_dead_letter_counts_once_the_brokers_have_it(kafka: Kafka, letters: DeadLetters) -> None:
+    assert letters.send([(BAD, "not JSON")]) == {BAD.id: True}
+    (letter,) = kafka.log("dead")
+    assert (letter.key(), letter.value()) == (b"k", b"bad")
+    assert letters.send([(BAD, "not JSON")]) == {BAD.id: True}
+    assert len(kafka.log("dead")) == 1, "sent twice though the sink did not note it yet"
+
+
+def test_one_that_is_not_confirmed_does_not_count_and_is_not_sent_again(
+    kafka: Kafka, letters: DeadLetters, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(dead_letters, "CONFIRM_SECONDS", 0.2)
+    kafka.silent()
+    for _ in range(2):
+        assert letters.send([(BAD, "not JSON")]) == {}
+        assert "not confirmed yet" in letters.error
+        assert letters._sender and letters._sender.flying == 1
+
+
+def test_one_that_is_too_large_goes_without_its_value(kafka: Kafka, letters: DeadLetters) -> None:
+    kafka.refuse(KafkaError.MSG_SIZE_TOO_LARGE)
+    assert letters.send([(BAD, "not JSON")]) == {BAD.id: False}
+    (letter,) = kafka.log("dead")
+    assert letter.value() is None
+    assert (VALUE_LEFT_OUT, b"3 bytes") in (letter.headers() or [])
+
+
+def test_one_that_the_brokers_refuse_is_told_with_their_reason(
+    kafka: Kafka, letters: DeadLetters, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(dead_letters, "CONFIRM_SECONDS", 0.1)
+    kafka.refuse(*[KafkaError.TOPIC_AUTHORIZATION_FAILED] * 1000)
+    until(lambda: letters.send([(BAD, "not JSON")]) or "uthoriz" in letters.error, "the reason")
+    assert not letters._confirmed
+    assert "dead-letter topic dead: " in letters.error
+    assert "uthoriz" in letters.error

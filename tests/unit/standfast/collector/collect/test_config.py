@@ -8,24 +8,7 @@ from standfast.__main__ import main
 from standfast.collector.collect.config import load
 from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import UserError
-
-GOOD = """
-name = "collector"
-group = "collector"
-instance = "kafka1"
-topics = ["trades"]
-dead_letter = "trades.dead-letter"
-canary = "standfast.canary"
-bootstrap = ["198.18.0.11:9092"]
-state = "/tmp"
-consumer = "consumer.properties"
-[sink]
-kind = "postgresql"
-host = "198.18.0.21"
-database = "standfast"
-user = "standfast"
-passfile = "/etc/standfast/archive/current/pgpass"
-"""
+from tests.unit.standfast.collector.collect.collect_base import GOOD
 
 
 def written(tmp_path: Path, text: str, properties: str = "check.crcs=true\n") -> Path:

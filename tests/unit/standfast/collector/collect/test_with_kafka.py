@@ -15,7 +15,7 @@ from standfast.collector.collect.config import load
 from standfast.collector.sinks.sqlite import SqliteSink
 from standfast.supervision import Starts, Stop, Unread, Watchdog
 from tests.unit.kafka_base import OFFSET_FETCH, Kafka, until
-from tests.unit.standfast.collector.collect.test_collector import FakeIds
+from tests.unit.standfast.collector.collect.collect_base import FakeIds
 
 
 @pytest.fixture
@@ -117,7 +117,7 @@ def test_where_no_dead_letter_is_taken_one_partition_stands_still_and_the_others
     def stands_still() -> bool:
         nonlocal said
         said += capsys.readouterr().err
-        return counts["new"] == 2 and "alarm stuck-trades: trades/0 stands still" in said
+        return counts["new"] == 2 and "alarm stuck-trades: trades/0 is stuck" in said
 
     collector.until(stands_still)
     assert committed(collector) == {0: 1, 1: 1}

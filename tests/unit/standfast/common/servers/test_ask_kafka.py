@@ -11,7 +11,7 @@ from confluent_kafka import TopicPartition
 from standfast.common.servers import ask_kafka
 from tests.unit.clock_base import Clock
 from tests.unit.kafka_base import Kafka
-from tests.unit.standfast.common.servers.test_topic_log import TOPIC, Broker
+from tests.unit.standfast.common.servers.broker_base import TOPIC, Broker
 
 
 def test_a_groups_position_is_that_of_the_next_record() -> None:

@@ -50,14 +50,18 @@ def answering(monkeypatch: pytest.MonkeyPatch, **states: QuorumState) -> list[st
     ("own", "other", "why"),
     [
         (FOLLOWER, LEADER, ""),
-        (FOLLOWER, FOLLOWER, "follows controller 1001, which is not active"),
-        (FOLLOWER, LEADER._replace(epoch=9), "follows controller 1001, which is not active"),
-        (FOLLOWER, LEADER._replace(high_watermark=-1), "follows controller 1001, which is not"),
+        (FOLLOWER, FOLLOWER, "follows controller 1001, which is inactive"),
+        (FOLLOWER, LEADER._replace(epoch=9), "follows controller 1001, which is inactive"),
+        (
+            FOLLOWER,
+            LEADER._replace(high_watermark=-1),
+            "follows controller 1001, which is inactive",
+        ),
         (QuorumState(None, 7), LEADER, "knows no active controller"),
         (FOLLOWER, LEADER._replace(voters={1001: 90}), "is not among"),
         (FOLLOWER, LEADER._replace(caught_up_ago={1002: 6.0}), "has not caught up"),
         (FOLLOWER, LEADER._replace(caught_up_ago={}), "has not caught up"),
-        (LEADER._replace(leader=1002, epoch=6), LEADER, "leads an epoch that is over"),
+        (LEADER._replace(leader=1002, epoch=6), LEADER, "is the leader of an old epoch"),
         (LEADER._replace(leader=1002, high_watermark=-1), FOLLOWER, "leads, but no majority"),
     ],
 )
@@ -72,10 +76,10 @@ def test_followers_of_a_dead_leader_are_no_quorum(monkeypatch: pytest.MonkeyPatc
     request = {"parts": ["voters", "registry"], "metadata": "kraft", "voters": VOTERS}
     found = ask.servers(request, 20)
     assert found["voters"]["a"] == {
-        "complaint": f"{VOTERS['a']} does not answer (Connection refused)"
+        "complaint": f"{VOTERS['a']} is unreachable (Connection refused)"
     }
     assert found["voters"]["b"]["state"] == ""
-    assert found["registry"]["complaint"].startswith("no KRaft voter serves")
+    assert found["registry"]["complaint"].startswith("no KRaft voter is serving")
 
 
 def test_the_leader_counts_only_followers_that_keep_up(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -95,7 +99,7 @@ def test_a_wait_asks_the_controller_and_its_leader_alone(
     assert (main(command), asked) == (0, ["b", "a"])
     answering(monkeypatch, b=FOLLOWER)
     assert main(command) == 1
-    assert "it answers, but follows controller 1001" in capsys.readouterr().err
+    assert "it responds, but follows controller 1001" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -122,4 +126,4 @@ def test_a_broker_is_in_sync_unless_a_led_partition_lacks_it(
     broker = local.Server("kafka", "kafka.service", "a:1", (), (), broker_id=1)
     assert wait.behind(broker, 1) == ""
     partitions["a-2"] = Partition(2, (1, 2), (2,))
-    assert wait.behind(broker, 1) == "broker 1 is not in sync with a-2"
+    assert wait.behind(broker, 1) == "broker 1 is out of sync for a-2"

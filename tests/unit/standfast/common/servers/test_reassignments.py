@@ -101,7 +101,7 @@ def test_a_controller_that_declines_says_why(kafka: Kafka) -> None:
 
 
 def test_without_a_broker_there_is_no_controller(kafka: Kafka) -> None:
-    with pytest.raises(OSError, match="kafka1:9092 does not answer"):
+    with pytest.raises(OSError, match="kafka1:9092 is unreachable"):
         reassignments.under_way(BROKERS[:1])
 
 

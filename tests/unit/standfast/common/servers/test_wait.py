@@ -24,10 +24,15 @@ ALL = {1: ONE, 2: TWO, 3: THREE}
     [
         (ALL, 1, True, ""),
         ({1: ONE}, None, False, ""),
-        ({}, None, False, "broker 1 is not registered, registered are none"),
+        ({}, None, False, "broker 1 is not registered, registered brokers: none"),
         ({1: TWO}, 1, False, "broker 1 is registered as 198.18.0.12:9092"),
         (ALL, None, True, "the cluster has no controller"),
-        ({1: ONE, 2: TWO}, 1, True, "not registered: 198.18.0.13:9092; registered are 1 (198.18"),
+        (
+            {1: ONE, 2: TWO},
+            1,
+            True,
+            "not registered: 198.18.0.13:9092; registered brokers: 1 (198.18",
+        ),
     ],
 )
 def test_a_broker_serves_when_it_answers_and_is_registered(
@@ -53,7 +58,7 @@ def test_a_registered_broker_that_does_not_answer_is_waited_for(
         return Metadata(ALL, 1)
 
     monkeypatch.setattr(questions, "kafka_metadata", ask)
-    assert "198.18.0.13:9092 is registered, but does not" in wait.lacking(KAFKA, True, 1.0)
+    assert "198.18.0.13:9092 is registered, but unreachable" in wait.lacking(KAFKA, True, 1.0)
     assert wait.lacking(KAFKA, False, 1.0) == ""
 
 
@@ -72,8 +77,8 @@ def test_a_wait_that_fails_says_what_where_and_what_was_seen_last() -> None:
     with pytest.raises(Failure) as raised:
         wait.wait_until(refused, KAFKA, 0.3)
     assert str(raised.value) == (
-        "kafka on 198.18.0.11:9092: waited 0.3 s for it to serve, last seen: Connection refused; "
-        "look at: journalctl -u kafka.service"
+        "kafka on 198.18.0.11:9092: timed out after 0.3 s waiting for it to serve: Connection "
+        "refused; check journalctl -u kafka.service"
     )
 
 

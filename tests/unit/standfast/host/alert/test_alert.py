@@ -9,7 +9,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -25,87 +25,13 @@ from standfast.host.alert.journal import BOOT, start
 from standfast.host.alert.send import post
 from standfast.supervision import Stop
 from tests.unit.clock_base import Clock
-
-PYTHON = (sys.executable, "-S")  # it starts faster without the installed packages
-# As journalctl --follow --no-tail: from --cursor= (the line itself too), or all of it.
-JOURNALCTL = """
-import json, pathlib, sys, time
-path, start = pathlib.Path(sys.argv[1]), sys.argv[-1].removeprefix("--cursor=")
-begun, shown = start.startswith("--since"), 0
-while True:
-    lines = path.read_text().splitlines()
-    for line in lines[shown:]:
-        begun = begun or json.loads(line)["__CURSOR"] == start
-        if begun:
-            print(line, flush=True)
-    shown = len(lines)
-    time.sleep(0.02)
-"""
-# Notes what it is told; fails, or hangs, while a file of that name is there.
-COMMAND = """
-import json, os, pathlib, sys, time
-here = pathlib.Path(sys.argv[1])
-if (here / "hang").exists():
-    (here / "hangs").touch()
-    time.sleep(120)
-if (here / "fail").exists():
-    sys.exit("no route to the pager")
-known = {k[10:].lower(): v for k, v in os.environ.items() if k.startswith("STANDFAST_")}
-with (here / "told").open("a") as file:
-    print(json.dumps([sys.argv[2], known, json.load(sys.stdin)]), file=file)
-"""
-
-
-class Host:
-    """A host with a journal, the alert service, and a command that notes what it is told."""
-
-    def __init__(self, root: Path, tells: bool = True) -> None:
-        self.root = root
-        self.lines = 0
-        (root / "journal").touch()
-        (root / "command.py").write_text(COMMAND)
-        command = (*PYTHON, str(root / "command.py"), str(root)) if tells else ()
-        self.config = Config("lab", "kafka1", root / "state.json", command)
-
-    def start(self) -> None:
-        follow = (*PYTHON, "-c", JOURNALCTL, str(self.root / "journal"))
-        self.stop = Stop()
-        self.thread = threading.Thread(
-            target=Alert(self.config, (), follow).watch, args=[self.stop]
-        )
-        self.thread.start()
-
-    def end(self) -> None:
-        self.stop.asked = True
-        self.thread.join(20)
-        assert not self.thread.is_alive()
-
-    def alarm(self, text: str, word: str = "alarm") -> None:
-        self.lines += 1
-        entry = {
-            "MESSAGE": f"{word} {text}",
-            "_SYSTEMD_UNIT": "kafka.service",
-            "__CURSOR": f"c{self.lines}",
-            "__REALTIME_TIMESTAMP": str(int(time.time() * 1e6)),
-        }
-        with (self.root / "journal").open("a") as file:
-            print(json.dumps(entry), file=file)
-
-    def told(self) -> list[str]:
-        path = self.root / "told"
-        lines = path.read_text().splitlines() if path.exists() else []
-        return [json.loads(line)[0] for line in lines]
-
-    def state(self) -> dict[str, Any]:
-        path = self.root / "state.json"
-        return dict(json.loads(path.read_text())) if path.exists() else {"causes": {}}
-
-
-@pytest.fixture(autouse=True)
-def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The service looks more often, so that no test waits for its turns."""
-    monkeypatch.setattr("standfast.host.alert.alert.TURN", 0.03)
-    monkeypatch.setattr("standfast.host.alert.alert.SOON", 0.01)
+from tests.unit.standfast.host.alert import alert_base
+from tests.unit.standfast.host.alert.alert_base import (
+    JOURNALCTL,
+    PYTHON,
+    Host,
+    wait,
+)
 
 
 @pytest.fixture
@@ -114,13 +40,6 @@ def host(tmp_path: Path) -> Iterator[Host]:
     host.start()
     yield host
     host.end()
-
-
-def wait(for_what: Callable[[], bool], seconds: float = 60.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not for_what():
-        assert time.monotonic() < deadline, "it did not come"
-        time.sleep(0.02)
 
 
 def test_an_alarm_is_handed_to_the_command_once_with_all_that_is_known(host: Host) -> None:
@@ -205,11 +124,11 @@ def test_a_command_that_fails_is_tried_again_until_it_succeeds(
     host.alarm("a: hear me")
     said = ""
     deadline = time.monotonic() + 10
-    while "could not be handed on" not in said:
+    while "could not be delivered" not in said:
         assert time.monotonic() < deadline
         said += capfd.readouterr().err
         time.sleep(0.05)
-    assert "a could not be handed on: exit 1: no route to the pager" in said
+    assert "a could not be delivered: exit 1: no route to the pager" in said
     (host.root / "fail").unlink()
     wait(lambda: host.told() == ["lab kafka1: a: hear me"])
 
@@ -254,7 +173,7 @@ def test_a_journal_that_does_not_know_the_line_is_read_by_the_clock(
     # A fake journalctl that refuses a cursor, as the real one refuses one that makes no sense.
     monkeypatch.setattr("standfast.host.alert.alert.AGAIN", 0.1)
     refuse = 'import sys\nif "--cursor" in sys.argv[-1]: sys.exit("Failed to seek to cursor")\n'
-    monkeypatch.setattr(sys.modules[__name__], "JOURNALCTL", refuse + JOURNALCTL)
+    monkeypatch.setattr(alert_base, "JOURNALCTL", refuse + JOURNALCTL)
     host = Host(tmp_path)
     (tmp_path / "state.json").write_text('{"since": 1.0, "cursor": "gone", "causes": {}}')
     host.start()

@@ -102,7 +102,7 @@ def test_a_state_that_comes_and_goes_is_called_that() -> None:
         book = book.take(Line("a", "…", START + n, over=n % 2 == 1), str(n), receiver=True)
     message = book.due(START + 5, {})
     assert message is not None
-    assert message.text == "…; it comes and goes"
+    assert message.text == "…; it is flapping"
 
 
 def test_the_end_of_what_nobody_was_told_of_is_not_told() -> None:

@@ -16,7 +16,7 @@ import pytest
 from standfast.errors import Failure
 from standfast.host.alert import journal
 from standfast.host.alert.send import post
-from tests.unit.standfast.host.alert.test_alert import Host, wait
+from tests.unit.standfast.host.alert.alert_base import Host, wait
 
 Served = tuple[str, list[Any]]
 LOGIN = f"Basic {base64.b64encode(b'ops:PLANTED/1').decode()}"

@@ -11,7 +11,7 @@ from standfast.host.alert.decide import RESERVED, Book
 from standfast.host.alert.relay import RelayWatch
 from standfast.supervision import HOUR
 from tests.unit.spools_base import state
-from tests.unit.standfast.host.alert.test_alert import Host, _quick, wait  # noqa: F401
+from tests.unit.standfast.host.alert.alert_base import Host, wait
 
 DAY = 86_400
 
@@ -100,6 +100,6 @@ def test_the_service_delivers_it_without_the_journal(tmp_path, machine, monkeypa
     finally:
         host.end()
     assert host.told() == [
-        "lab app1: spool-full-trades: 10 records wait in the spool, which is 90% full",
+        "lab app1: spool-full-trades: 10 records are waiting in the spool, which is 90% full",
         "lab app1: spool-full-trades: over: the spool is less than 80% full",
     ]

@@ -26,7 +26,7 @@ from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.recovery.ensemble import sight
 from tests.unit import voters_base
-from tests.unit.cluster.files.test_render import ARTIFACTS
+from tests.unit.files_base import ARTIFACTS
 from tests.unit.inventory_base import write
 
 PROPERTIES = ZooKeeper.file
@@ -291,7 +291,7 @@ def test_a_whole_ensemble_leaves_nothing_behind(
     assert list(places.narrowed.iterdir()) == []
     assert list(places.dropin.parent.iterdir()) == []
     assert systemd.asked == ["daemon-reload"], "what runs is left alone"
-    assert alarms(said) == ["over ensemble: ZooKeeper's ensemble is the inventory's again"]
+    assert alarms(said) == ["over ensemble: ZooKeeper's ensemble has the inventory's voters again"]
 
 
 def test_where_nothing_was_narrowed_nobody_is_alarmed(
@@ -379,7 +379,7 @@ def test_a_voter_that_serves_nobody_is_looked_at_all_the_same(
         served(places, address)
         seen = command.look(places)
     assert (seen["mode"], seen["members"], seen["record"]) == ("", [], None)
-    assert "snapshot.1: was not written to its end" in seen["fault"]
+    assert "snapshot.1: is incomplete" in seen["fault"]
 
 
 def test_the_look_of_an_empty_voter_says_so(places: Places) -> None:

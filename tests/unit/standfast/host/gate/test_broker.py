@@ -165,7 +165,9 @@ def test_a_damaged_copy_that_is_out_of_sync_is_mended(
     path = hosts.damage(1, 0)
     assert hosts.starts() == 0
     assert path.stat().st_size == 5 * SIZE, "what lies before the damage stays"
-    assert "alarm mended-kafka: broker 1 had damaged copies: trades-0: " in capsys.readouterr().err
+    assert (
+        "alarm mended-kafka: broker 1 had damaged replicas: trades-0: " in capsys.readouterr().err
+    )
 
 
 def test_a_copy_that_is_gone_and_the_last_one_in_sync_holds_its_broker(
@@ -174,7 +176,7 @@ def test_a_copy_that_is_gone_and_the_last_one_in_sync_holds_its_broker(
     hosts.tree = tree([1])
     shutil.rmtree(hosts.data(1) / "trades-0")
     assert hosts.starts() == 1
-    assert "trades-0: its directory is not there" in capsys.readouterr().err
+    assert "trades-0: its directory is missing" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("takes_over", [1000.0, 1030.0], ids=["at once", "after a while"])
@@ -201,7 +203,7 @@ def test_a_broker_that_waited_in_vain_does_not_start(
     path = hosts.damage(1, 0)
     assert hosts.starts() == 1
     assert clock.now - 1000.0 == pytest.approx(60.0, abs=1.0)
-    assert "broker 1 must not start: 1 of its copies are damaged" in capsys.readouterr().err
+    assert "broker 1 must not start: 1 of its replicas are damaged" in capsys.readouterr().err
     assert path.stat().st_size == 10 * SIZE
 
 
@@ -226,7 +228,7 @@ def test_where_zookeeper_says_nothing_no_broker_starts(
 ) -> None:
     monkeypatch.setattr(Client, "connected", False)
     assert hosts.starts() == 1
-    assert "ZooKeeper does not say which copies are in sync" in capsys.readouterr().err
+    assert "ZooKeeper did not report which replicas are in sync" in capsys.readouterr().err
 
 
 def test_a_broker_with_a_damaged_copy_takes_itself_out_where_nobody_lives(
@@ -244,9 +246,7 @@ def test_a_broker_with_a_damaged_copy_takes_itself_out_where_nobody_lives(
         "isr": [2],
     }
     said = capsys.readouterr().err
-    assert said.index("in sync are 1 2; from now on 2") < said.index("had damaged copies"), (
-        "noted before"
-    )
+    assert said.index("ISR from 1 2 to 2") < said.index("had damaged replicas"), "noted before"
 
 
 def test_the_last_damaged_copy_in_sync_holds_its_broker(
@@ -261,7 +261,7 @@ def test_the_last_damaged_copy_in_sync_holds_its_broker(
     assert path.stat().st_size == 10 * SIZE, "it is the best there is"
     hosts.tree.put(STATE.format(0), {"leader": 2, "isr": [2]})  # as a rescue leaves it
     assert hosts.starts() == 0
-    assert "over gate-kafka: broker 1 starts" in capsys.readouterr().err
+    assert "over gate-kafka: broker 1 is starting" in capsys.readouterr().err
 
 
 def test_a_copy_that_an_operator_decided_for_leads_with_what_is_whole(
@@ -373,7 +373,7 @@ def test_a_gate_that_does_not_see_any_more_who_is_in_sync_starts_nothing(
     looks = iter([True])
     monkeypatch.setattr(Client, "connected", property(lambda _: next(looks, False)))
     assert hosts.starts() == 1
-    assert "ZooKeeper does not say any more" in capsys.readouterr().err
+    assert "ZooKeeper no longer reports" in capsys.readouterr().err
 
 
 def test_nobody_takes_the_last_member_out() -> None:
@@ -453,8 +453,8 @@ def test_three_hosts_with_damaged_copies_come_back_by_themselves(
 @pytest.mark.parametrize(
     ("known", "why"),
     [
-        ("", "knows no cluster: it lost its data"),
-        ("another", "knows cluster another"),
+        ("", "has no cluster id: it lost its data"),
+        ("another", "has cluster another"),
         ("mine", ""),
     ],
 )

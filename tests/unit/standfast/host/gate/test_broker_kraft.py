@@ -217,11 +217,11 @@ def swap(cluster: str, node: int) -> Callable[[Hosts], None]:
 
 REFUSED: dict[str, Callable[[Hosts], object]] = {
     "is not formatted": lambda hosts: shutil.rmtree(hosts.data(1)),
-    "cannot be read, nor its copy": forget,
-    "its data are of cluster other": swap("other", 1),
-    "its data are those of broker 2": swap(CLUSTER_ID, 2),
-    "the controllers know no topic": lambda hosts: hosts.kafka.now.topics.clear(),
-    "another process runs": lambda hosts: hosts.patch.setattr(kraft_disk, "_in_use", bool),
+    "nor its backup can be read": forget,
+    "its data belong to cluster other": swap("other", 1),
+    "its data belong to broker 2": swap(CLUSTER_ID, 2),
+    "the controllers have no topics": lambda hosts: hosts.kafka.now.topics.clear(),
+    "another process is using": lambda hosts: hosts.patch.setattr(kraft_disk, "_in_use", bool),
 }
 
 
@@ -250,6 +250,6 @@ def test_a_disk_from_zookeeper_mode_keeps_its_ids_there_and_back(hosts: Hosts) -
     assert (formatted.inherited(data), formatted.read(data)) == (identity, None)
     assert formatted.remembered(data) is kept.doubts(data) is None
     assert not (data / metadata_log.FOLDER).exists()
-    assert "those of broker 1" in kraft_disk.refusal(data, 2, Seen(cluster=CLUSTER_ID))
+    assert "belong to broker 1" in kraft_disk.refusal(data, 2, Seen(cluster=CLUSTER_ID))
     assert hosts.gate(1) == 0
     assert formatted.read(data) == formatted.remembered(data) == identity

@@ -23,8 +23,8 @@ WEEK = 7 * DAY
         (RAN + 5, ""),
         (RAN - 3600, ""),  # a machine's own clock after a power cut, without a time server
         (RAN + WEEK, ""),
-        (RAN + WEEK + 1, "7 days after this broker ran last"),
-        (RAN + 30 * DAY, "30 days after this broker ran last"),
+        (RAN + WEEK + 1, "7 days after this broker last ran"),
+        (RAN + 30 * DAY, "30 days after this broker last ran"),
         (RAN - 3601, "before"),
         (60.0, "the clock says 1970-01-01"),
     ],

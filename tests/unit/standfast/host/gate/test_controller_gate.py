@@ -141,7 +141,7 @@ def test_an_empty_one_joins_a_quorum_that_lacks_only_itself(it: Machine, rejoins
 
 def test_one_with_another_history_is_refilled_once_the_others_serve(it):
     mark = it.places.home / FORKED
-    mark.write_text("the quorum has gone back")
+    mark.write_text("the quorum was rolled back")
     assert it.starts(), "nobody could refill it"
     assert (mark.exists(), metadata_log.of_voter(it.data).end > 0) == (True, True)
     it.leader = leads(-1, 20, 20)

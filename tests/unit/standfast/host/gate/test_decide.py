@@ -9,9 +9,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from itertools import combinations, combinations_with_replacement, product
+from pathlib import Path
 
 import pytest
 
+from standfast.host.gate import held
 from standfast.host.gate.decide import Others, Step, step
 
 HOSTS = (1, 2, 3)
@@ -160,3 +162,13 @@ def test_a_damaged_copy_that_is_out_of_sync_is_like_a_whole_one(in_sync: frozens
         others = Others(registered, answers, whole)
         if 1 not in in_sync:
             assert step(1, in_sync, True, others, late) == step(1, in_sync, False, others, late)
+
+
+def test_an_alarm_is_told_though_nothing_can_be_written(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    held.tell(tmp_path / "away", "gate-kafka", "broker 1 must not start")
+    held.over(tmp_path / "away", "gate-kafka", "broker 1 starts")
+    said = capsys.readouterr().err
+    assert "alarm gate-kafka: broker 1 must not start" in said
+    assert "over" not in said

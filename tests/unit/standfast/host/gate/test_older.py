@@ -148,7 +148,7 @@ def test_anothers_disk_is_taken_over_only_once_it_is_known_to_be_a_copy(it, caps
     it.quorum.put_stamp(3, stamp.read(it.data))
     it.led(b"a", b"b", b"c")
     assert not it.starts()
-    assert "its data are those of broker 3" in capsys.readouterr().err
+    assert "its data belong to broker 3" in capsys.readouterr().err
     it.quorum.put_stamp(3, stamp.read(it.data).started())
     it.tree.put(STATE, {"leader": -1, "isr": [1]})
     assert not it.starts(), "it would lead"
@@ -169,7 +169,7 @@ def test_a_voter_with_foreign_data_is_refilled_once_the_others_serve(tmp_path, m
     (tmp_path / "data/version-2").mkdir(parents=True)
     (tmp_path / "data/myid").write_text("2\n" if why == "clone" else "1\n")
     if why == "forked":
-        (tmp_path / ensemble.FORKED).write_text("the quorum has gone back")
+        (tmp_path / ensemble.FORKED).write_text("the quorum was rolled back")
     monkeypatch.setattr(voter, "quorum", lambda _: True)
     places = {name: tmp_path / name for name in ("data", "log", "aside")}
     assert voter.run(argparse.Namespace(id=1, others="", deadline=0, **places)) == 0
@@ -230,7 +230,7 @@ def test_a_quorum_that_went_back_may_have_used_the_same_epoch_for_other_records(
     write(it.data / "later-0", 0, 1, b"of a topic that it forgot")
     it.goes_on("disk", stamp.SLACK + 1)
     assert not it.starts(), "it would lead in an epoch that its log has passed"
-    assert "the quorum has gone back in time" in capsys.readouterr().err
+    assert "the quorum's metadata is older than" in capsys.readouterr().err
     it.led(b"a", b"x", b"y", b"z")
     assert it.starts()
     assert it.kept() == [(True, [b"of a topic that it forgot", b"b", b"c"])]

@@ -191,7 +191,7 @@ def test_a_voter_that_was_left_out_does_not_start_on_its_old_data(
         assert starts(places, away, serves) == 1
     said = capsys.readouterr().err
     assert "alarm gate-zookeeper: voter 1 must not start: since a last stand" in said
-    assert f"{serves} (voters 2 4) serves without it; standfastctl rejoin" in said
+    assert f"{serves} (voters 2 4) is serving without it; standfastctl rejoin" in said
     assert (places.home / "data/version-2").exists(), "its data are the operator's to judge"
 
 

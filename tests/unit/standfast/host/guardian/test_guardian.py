@@ -163,7 +163,7 @@ def test_a_broker_that_just_started_alone_waits_for_the_others() -> None:
     """Unless a last stand was begun: that one is brought to its end."""
     early = replace(SOLE, met=frozenset())
     assert decided(early, 59.0).do == "nothing"
-    assert "they may be starting" in decided(early, 59.0).why
+    assert "they may still be starting" in decided(early, 59.0).why
     assert decided(early, 60.0).do == "lower"
     begun = replace(early, record=RECORD, topics={**SOLE.topics, "new": topic({}, HERE)})
     assert decided(begun).topics.keys() == {"trades"}
@@ -217,7 +217,7 @@ def test_a_record_that_is_none_is_refused(data: bytes) -> None:
         Record.load(data)
 
 
-@pytest.mark.parametrize(("answer", "says"), [(0, "is on the disk"), (-1, "alarm disk: ")])
+@pytest.mark.parametrize(("answer", "says"), [(0, "is flushed to disk"), (-1, "alarm disk: ")])
 def test_the_survivors_disk_is_synced_and_a_failure_is_an_alarm(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -241,7 +241,7 @@ def test_a_folder_that_is_gone_is_no_disk_that_was_synced(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     guardian.sync(tmp_path)  # by the real one
-    assert "is on the disk" in capsys.readouterr().err
+    assert "is flushed to disk" in capsys.readouterr().err
     guardian.sync(tmp_path / "gone")
     assert "alarm disk: " in capsys.readouterr().err
 

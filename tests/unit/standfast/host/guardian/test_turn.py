@@ -82,7 +82,7 @@ class Place:
     def _apply(self, action: Action) -> None:
         if self.forestalled:
             self.forestalled = False
-            raise Unknown("somebody else changed it first")
+            raise Unknown("it was changed concurrently")
         self.applied.append(action)
         self.record = action.record
         self.topics = LOWERED if action.do == "lower" else WHOLE

@@ -73,7 +73,7 @@ def test_a_file_that_is_cut_short_meanwhile_is_an_error(path: Path) -> None:
     with path.open("rb") as file:
         read = Content(file)
         os.truncate(path, 100)
-        with pytest.raises(OSError, match="cut short while it was read"):
+        with pytest.raises(OSError, match="truncated while being read"):
             read[50:150]
 
 

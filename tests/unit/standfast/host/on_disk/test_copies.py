@@ -57,7 +57,7 @@ def test_an_empty_copy_of_a_topic_without_records_may_lead(tmp_path: Path) -> No
 
 
 def test_a_missing_copy_may_not_lead(tmp_path: Path) -> None:
-    assert "is not there" in fault(tmp_path)
+    assert "is missing" in fault(tmp_path)
 
 
 def test_a_copy_of_a_topic_that_was_made_in_the_moment_of_a_power_cut_may_lead(
@@ -86,12 +86,12 @@ def test_an_emptied_copy_may_not_lead(folder: Path) -> None:
     for path in (folder / "trades-0").iterdir():
         path.unlink()
     segment(folder, 0, 0)
-    assert "ends at offset 0, and was acknowledged up to 150" in fault(folder)
+    assert "ends at offset 0, but was acknowledged up to 150" in fault(folder)
 
 
 def test_a_copy_that_lost_its_end_may_not_lead(folder: Path) -> None:
     last(folder).write_bytes(last(folder).read_bytes()[: 3 * SIZE])
-    assert "ends at offset 115, and was acknowledged up to 150" in fault(folder)
+    assert "ends at offset 115, but was acknowledged up to 150" in fault(folder)
 
 
 def test_what_is_not_flushed_may_end_early(folder: Path) -> None:
@@ -133,12 +133,12 @@ def test_a_length_that_is_wrong_is_damage_also_where_the_log_may_end_early(
     folder: Path, byte: int
 ) -> None:
     flip(last(folder), 4 * SIZE + byte)
-    assert "has a length that is wrong" in fault(folder, flushed=False)
+    assert "has an invalid length" in fault(folder, flushed=False)
 
 
 def test_a_batch_that_ends_before_it_begins_is_damage(folder: Path) -> None:
     last(folder).write_bytes(batch(100) + batch(105, records=0) + batch(105))
-    assert "makes no sense" in fault(folder, flushed=False)
+    assert "is corrupt" in fault(folder, flushed=False)
 
 
 @pytest.mark.parametrize(("high", "good"), [(149, True), (150, True), (151, False)])

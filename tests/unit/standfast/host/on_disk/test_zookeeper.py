@@ -13,24 +13,7 @@ import pytest
 
 from standfast.host.on_disk import zookeeper
 from tests.unit.log_base import flip
-
-HEAD = struct.pack(">4siq", b"ZKLG", 2, 0)
-ZEROS = bytes(5000)
-
-
-def transaction(zxid: int, size: int = 100) -> bytes:
-    """An entry of the log: a TxnHeader, and what nobody here reads."""
-    content = struct.pack(">qiqqi", 7, 1, zxid, 1_700_000_000_000, 5) + b"A tree's Branch." * size
-    return struct.pack(">qi", zlib.adler32(content), len(content)) + content + b"B"
-
-
-def snapshot(folder: Path, zxid: int) -> Path:
-    content = b"ZKSN" + b"a tree" * 200
-    content += struct.pack(">qi1s", zlib.adler32(content), 1, b"/")
-    content += struct.pack(">qi1s", zlib.adler32(content), 1, b"/")
-    path = folder / f"snapshot.{zxid:x}"
-    path.write_bytes(content)
-    return path
+from tests.unit.zookeeper_base import HEAD, ZEROS, snapshot, transaction
 
 
 def log(folder: Path, first: int, last: int) -> Path:
@@ -105,7 +88,7 @@ def test_what_goes_on_behind_a_torn_transaction_is_damage(voter: Path, how: str)
     path = voter / "log.15"
     entry = TORN[how](transaction(99)).ljust(SIZE, b"\0")
     path.write_bytes(path.read_bytes().removesuffix(ZEROS) + entry + transaction(100) + ZEROS)
-    assert "goes on behind it" in fault(voter)
+    assert "more data follow it" in fault(voter)
 
 
 @pytest.mark.parametrize("at", [LAST + 5, LAST + 700, LAST + SIZE - 2])
@@ -116,7 +99,7 @@ def test_a_transaction_with_its_b_and_a_wrong_checksum_is_damage(voter: Path, at
 
 def test_another_letter_in_the_place_of_the_last_b_is_damage(voter: Path) -> None:
     flip(voter / "log.15", LAST + SIZE - 1)
-    assert "has no end" in fault(voter)
+    assert "is incomplete" in fault(voter)
 
 
 @pytest.mark.parametrize("number", [0, 8, 9], ids=["first", "last but one", "last"])
@@ -131,12 +114,12 @@ def test_overwritten_transactions_are_no_torn_end_where_whole_ones_follow(voter:
     content = bytearray(path.read_bytes())
     content[len(HEAD) + SIZE : len(HEAD) + SIZE + 512] = b"\x13" * 512
     path.write_bytes(content)
-    assert "has a length that is wrong" in fault(voter)
+    assert "has an invalid length" in fault(voter)
 
 
 def test_a_bit_behind_the_end_of_a_log_is_damage(voter: Path) -> None:
     flip(voter / "log.15", -3)
-    assert "behind its end" in fault(voter)
+    assert "has data after its end" in fault(voter)
 
 
 def test_the_log_before_the_snapshots_next_transaction_is_read(voter: Path) -> None:
@@ -194,7 +177,7 @@ def test_a_torn_snapshot_that_the_logs_do_not_reach_is_damage(voter: Path) -> No
     (voter / "log.b").unlink()
     assert fault(voter) == "", "its leader sent it this snapshot, and no transactions"
     cut(voter / "snapshot.14")
-    assert "snapshot.14: was not written to its end" in fault(voter)
+    assert "snapshot.14: is incomplete" in fault(voter)
 
 
 def test_transactions_without_a_snapshot_are_refused(voter: Path) -> None:
@@ -206,7 +189,7 @@ def test_transactions_without_a_snapshot_are_refused(voter: Path) -> None:
 def test_transactions_with_torn_snapshots_alone_are_refused(voter: Path) -> None:
     for path in voter.glob("snapshot.*"):
         cut(path)
-    assert "no older one was" in fault(voter)
+    assert "no older complete one" in fault(voter)
 
 
 @pytest.mark.parametrize("content", [HEAD[:1], HEAD[:15], ZEROS, bytes(1 << 21)])

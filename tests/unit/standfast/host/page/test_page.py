@@ -115,7 +115,7 @@ def test_without_its_prometheus_it_says_so(port: int) -> None:
     code, html = asked(port, "/?hours=1")
     assert code == 200
     assert "<title>unreachable" in html
-    assert "Prometheus at 127.0.0.1:1 does not answer" in html
+    assert "Prometheus at 127.0.0.1:1 is unreachable" in html
     assert 'id="away-host"' in asked(port, "/runbook")[1]
     assert {asked(port, path)[0] for path in ("/?hours=0", "/?hours=x", "/../page.css")} == {404}
 
@@ -140,7 +140,7 @@ def test_its_own_machine_alone_raises_an_alarm(
     assert asked(port, "/alerts", body, by="127.0.0.2")[0] == 403
     assert asked(port, "/alerts", ["nonsense"])[0] == 400
     assert asked(port, "/alerts", body)[0] == 200
-    assert capfd.readouterr().err == "<2>alarm c: s: d\n<2>over c: it is well again\n"
+    assert capfd.readouterr().err == "<2>alarm c: s: d\n<2>over c: resolved\n"
 
 
 def with_app1(name: str, samples: list[Sample]) -> View:

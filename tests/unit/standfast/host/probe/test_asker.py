@@ -63,6 +63,6 @@ def test_a_write_that_does_not_end_is_said_after_half_a_minute() -> None:
     assert began.wait(20)
     now = time.monotonic()
     assert asker.trouble(now) == ""
-    assert asker.trouble(now + 31).startswith("a write to /data: not done for 3")
+    assert asker.trouble(now + 31).startswith("a write to /data: no result for 3")
     back.set()
     asker.end()

@@ -31,7 +31,9 @@ def test_a_certificate_that_ends_soon_is_told_of_until_it_is_renewed(
         looks.turn(1)
         looks.turn(2)
         told = capsys.readouterr().err.splitlines()
-        assert told == [f"<2>alarm certificate: root ends within {days} days: standfastctl renew"]
+        assert told == [
+            f"<2>alarm certificate: root expires within {days} days: standfastctl renew"
+        ]
     monkeypatch.undo()
     authority.write(folder / "root", authority.of(cluster).files(operator(cluster)))
     looks.turn(3)

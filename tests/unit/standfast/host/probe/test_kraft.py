@@ -69,7 +69,7 @@ def test_an_unregistered_broker_is_killed_and_the_alarm_ends_when_it_is_back(
     world = World()
     assert world.at(0, SERVED / 2) == []
     assert world.at(SERVED) == [FIRST]
-    assert "alarm unregistered: kafka.service runs without a registr" in capsys.readouterr().err
+    assert "alarm unregistered: kafka.service has lost its registr" in capsys.readouterr().err
     monkeypatch.setattr(OnKRaft, "_lists_itself", lambda _: True)
     world.main = SECOND
     assert world.at(10, 20, 30) == [FIRST]
@@ -177,4 +177,4 @@ def test_a_renewed_file_does_not_hide_the_certificate_that_a_server_still_uses(
     )
     monkeypatch.setattr(certificates, "shown", lambda _: ssl.PEM_cert_to_DER_cert(pem))
     certificates.Certificates(None, folder, [BROKER]).turn(0)
-    assert "kafka (in use) ends within 3 days: standfastctl renew" in capsys.readouterr().err
+    assert "kafka (in use) expires within 3 days: standfastctl renew" in capsys.readouterr().err

@@ -22,6 +22,7 @@ from standfast.common.servers import questions
 from standfast.common.servers.local import Host, Server
 from standfast.host.probe import probe, process
 from standfast.host.probe.decide import PATIENCE, History, Process, Sight, decide
+from standfast.host.probe.restarts import Restarts, Rounds
 from standfast.host.probe.turns import Turns
 from standfast.supervision import Stop
 
@@ -60,7 +61,11 @@ def test_the_others_are_asked_before_anything_is_ended() -> None:
         pytest.param(replace(HUNG, process=None), ALL, "down", "not running", id="is-down"),
         pytest.param(replace(HUNG, active=False), ALL, "changing", "systemd", id="is-stopping"),
         pytest.param(
-            replace(HUNG, ready=False), ALL, "starting", "has not served yet", id="recovers-its-log"
+            replace(HUNG, ready=False),
+            ALL,
+            "starting",
+            "has not served since it started",
+            id="recovers-its-log",
         ),
         pytest.param(
             replace(HUNG, sights=(Sight("Metadata", None),)), ALL, "answers", "", id="answers"
@@ -80,12 +85,18 @@ def test_the_others_are_asked_before_anything_is_ended() -> None:
             id="the-probe-itself-stood-still",
         ),
         pytest.param(
-            HUNG, {TWO: True, THREE: False}, "held", f"do not answer: {THREE}", id="another-is-down"
+            HUNG,
+            {TWO: True, THREE: False},
+            "held",
+            f"are unreachable: {THREE}",
+            id="another-is-down",
         ),
         pytest.param(
             HUNG, {TWO: False, THREE: False}, "held", f"{TWO}, {THREE}", id="a-cause-all-share"
         ),
-        pytest.param(replace(HUNG, ended=True), ALL, "ended", "not gone yet", id="killed-already"),
+        pytest.param(
+            replace(HUNG, ended=True), ALL, "ended", "not exited yet", id="killed-already"
+        ),
         pytest.param(ZOOKEEPER, voters(1, 1), "held", "quorum of 3 needs 2", id="no-quorum-of-3"),
         pytest.param(ZOOKEEPER, voters(2, 2), "held", "quorum of 5 needs 3", id="no-quorum-of-5"),
         pytest.param(ZOOKEEPER, {}, "held", "quorum of 1 needs 1", id="a-lone-zookeeper"),
@@ -349,3 +360,43 @@ def test_a_thread_that_fails_is_an_alarm_unless_a_roll_ends_the_probe(
     monkeypatch.setattr("os._exit", ended.append)
     probe.fatal(stop, threading.ExceptHookArgs((RuntimeError, RuntimeError(), None, None)))
     assert ("alarm probe: " in capsys.readouterr().err) == bool(ended) != stopping
+
+
+Looks = list[tuple[float, int]]  # seconds, and what systemd counts by then
+
+
+@pytest.mark.parametrize(
+    ("looks", "alarms"),
+    [
+        pytest.param([(0, 0), (10, 1), (20, 2)], [], id="two"),
+        pytest.param([(0, 0), (10, 1), (20, 2), (30, 3)], [3], id="three"),
+        pytest.param([(0, 0), (10, 7)], [7], id="seven-between-two-looks"),
+        pytest.param([(0, 50), (10, 50), (20, 52)], [], id="those-before-the-first-look"),
+        pytest.param([(0, 0), (10, 2), (620, 3), (630, 4)], [], id="not-within-ten-minutes"),
+        pytest.param([(0, 0), (10, 2), (605, 3)], [3], id="within-ten-minutes"),
+        pytest.param([(0, 0), (10, 3), (20, 6), (600, 90)], [3], id="said-ten-minutes-ago"),
+        pytest.param([(0, 0), (10, 3), (615, 5), (620, 6)], [3, 3], id="and-said-again"),
+        pytest.param([(0, 0), (10, 3), (9_000, 3)], [3], id="it-is-over"),
+        pytest.param([(0, 9), (10, 0), (20, 2)], [], id="started-by-hand-and-twice-since"),
+        pytest.param([(0, 9), (10, 1), (20, 3)], [3], id="started-by-hand-and-thrice-since"),
+    ],
+)
+def test_three_restarts_within_ten_minutes_are_an_alarm(looks: Looks, alarms: list[int]) -> None:
+    unit = Restarts()
+    assert [often for at, count in looks if (often := unit.look(count, at))] == alarms
+
+
+def test_a_restarted_unit_is_named(capfd: pytest.CaptureFixture[str]) -> None:
+    counts = {"kafka.service": 0, "consumer-a.service": 0}
+    rounds = Rounds(list(counts), lambda _units: dict(counts))
+    rounds.turn(0.0)
+    counts["consumer-a.service"] = 3
+    rounds.turn(10.0)
+    rounds.turn(600.0)
+    rounds.turn(611.0)
+    rounds.turn(621.0)
+    said = capfd.readouterr().err.splitlines()
+    assert [line.partition(" was ")[0] for line in said] == [
+        "<2>alarm restarts-consumer-a: consumer-a.service",
+        "<2>over restarts-consumer-a: consumer-a.service has been running for 10 minutes",
+    ]

@@ -73,7 +73,7 @@ def test_a_quorum_that_went_back_is_reported_and_both_servers_meet_their_gates(i
     it.turns(stamp.SLACK + 1)
     it.known[1] = old
     assert (it.turns(), it.killed) == (old, ["kafka", "voter"])
-    assert "the quorum has gone back" in it.finding.read_text()
+    assert "the quorum was rolled back" in it.finding.read_text()
     assert (it.voter / ensemble.FORKED).exists()
 
 

@@ -115,10 +115,10 @@ def test_it_is_ended_once_and_then_an_alarm(host: Host, capfd: pytest.CaptureFix
     host.look(100.0, 105.0, 105.0 + STILL)
     assert host.ended == [MAIN], f"within {ONCE:.0f} s it is not ended again"
     said = capfd.readouterr().err.splitlines()
-    assert [line.partition(" stand still")[0] for line in said] == [
-        "<2>alarm hang-kafka: 1 copies of kafka.service"
+    assert [line.partition(" are stuck")[0] for line in said] == [
+        "<2>alarm hang-kafka: 1 replicas of kafka.service"
     ] * 2
-    assert "though it was restarted for that" in said[1]
+    assert "even after a restart" in said[1]
 
 
 @pytest.mark.parametrize("answer", [OSError("silent"), {"a-0": WHOLE}])

@@ -15,7 +15,7 @@ SPARED = {
     "registered": {"listed": {1, 2}},
     "no quorum": {"listed": None},
     "no broker is registered": {"listed": set()},
-    "it does not answer": {"main": None},
+    "it is not responding": {"main": None},
 }
 
 
@@ -40,7 +40,7 @@ def test_it_has_time_for_a_new_session_and_is_then_killed(capsys):
     world = World()
     assert world.at(0, EXPIRED - 1) == []
     assert world.at(EXPIRED) == [FIRST]
-    assert "alarm unregistered: kafka.service runs without" in capsys.readouterr().err
+    assert "alarm unregistered: kafka.service has lost its" in capsys.readouterr().err
     assert world.at(100, 200, main=SECOND, listed={1, 2, 3}) == [FIRST]
     assert capsys.readouterr().err.count("over unregistered: ") == 1
 

@@ -230,7 +230,7 @@ def test_a_record_goes_where_nothing_else_has_to_be_put_back() -> None:
 def test_a_conflict_is_unknown_and_nothing_more_is_changed(action: Action) -> None:
     client = cluster(topics=CHUNK + 1)
     client.answer = [RolledBackError(), BadVersionError()]
-    with pytest.raises(Unknown, match="somebody else"):
+    with pytest.raises(Unknown, match="changed concurrently"):
         looked(client).apply(action)
     assert len(client.committed) == 1
 

@@ -22,7 +22,9 @@ def choose(client: Client, patch: pytest.MonkeyPatch, held: bool = False) -> int
     ("isr", "alive", "held", "because", "after"),
     [
         pytest.param([1], "23", False, None, {"isr": [2]}, id="named"),
-        pytest.param([2], "3", True, None, {"isr": [2], RESCUED: True}, id="held by its gate"),
+        pytest.param(
+            [2], "3", True, None, {"isr": [2], RESCUED: True}, id="held by the start gate"
+        ),
         pytest.param([2], "23", False, None, {"isr": [2]}, id="named before"),
         pytest.param([1], "123", False, 1, {"isr": [1]}, id="a better one is back"),
         pytest.param([1], "3", False, 2, {"isr": [1]}, id="it is gone"),

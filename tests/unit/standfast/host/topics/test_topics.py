@@ -67,7 +67,9 @@ def test_what_is_not_allowed_yet_is_a_difference() -> None:
 def test_partitions_are_added_and_the_sentence_says_that_keys_move() -> None:
     changes = found(trades=replace(WHOLE["trades"], replicas=((2, 1, 3),) * 4))
     assert [change[:2] for change in changes] == [("partitions", "partitions")]
-    assert changes[0][2].endswith("should be 6, is 4; with more of them a key's records may move")
+    assert changes[0][2].endswith(
+        "should be 6, is 4; with more partitions, a key's records may go to another one"
+    )
 
 
 @pytest.mark.parametrize(
@@ -136,7 +138,7 @@ def test_a_partition_without_leader_or_with_a_replica_out_of_sync_is_not_settled
     orphan = SimpleNamespace(leader=-1, replicas=[1, 2, 3], isrs=[])
     assert command.unsettled("t", {0: whole}) == []
     assert command.unsettled("t", {0: whole, 1: behind, 2: orphan}) == [
-        "topic t partition 1: not in sync on brokers [2]",
+        "topic t partition 1: out of sync on brokers [2]",
         "topic t partition 2 has no leader",
     ]
 
