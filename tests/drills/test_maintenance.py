@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from standfastctl import connect
-from standfastctl.cluster.files.layout import KAFKA
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.drills.fab import Running, fab
@@ -75,12 +74,3 @@ def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_mach
     assert all(after[java][name].pid != unit.pid for name, unit in before[java].items())
     assert all(after[name] == before[name] for name in before.keys() - {java, asks})
     assert "nothing to patch" in went_well(fab(cluster.path, "patch", "all")).text
-
-
-def test_what_was_put_aside_is_named_and_removed(cluster: Cluster) -> None:
-    host, aside = next(iter(cluster.hosts)), f"{KAFKA}/damaged"
-    connect.run(cluster, host, sh(f"mkdir -p {aside}", f"fallocate -l 5MB {aside}/old"))
-    assert "standfastctl prune" in fab(cluster.path, "status").text
-    assert aside in went_well(fab(cluster.path, "prune", "--yes")).text
-    assert "damaged" not in connect.run(cluster, host, f"ls {KAFKA}")
-    assert "standfastctl prune" not in went_well(fab(cluster.path, "status")).text

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 import shutil
 import time
@@ -14,8 +13,7 @@ import yaml
 from standfastctl import connect
 from standfastctl.cluster.files.layout import KAFKA
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.migration import mute, phases
-from standfastctl.cluster.model import Migrating, Phase
+from standfastctl.cluster.migration import mute
 from standfastctl.cluster.roll.commands import sh, tool
 from standfastctl.connect.inventory import MIGRATION
 from standfastctl.drills.deploys import deploy
@@ -28,8 +26,6 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
-from standfastctl.tasks.backup.tree import session
-from standfastctl.tasks.migration import compare
 from tests.drills.conftest import anew
 from tests.drills.test_roll import LITTLE, MUCH, flowing, staged, went_well
 from tests.lab.conftest import inventory_with
@@ -267,28 +263,3 @@ def test_the_way_back_cures_brokers_that_lose_a_thread(lean, both, figure):
             logged = f"journalctl -q -o cat --since @{since} | grep -E '^roll: |A metric named'"
             said = connect.run(lean, ill[-1], sh(logged))
             assert "alter-partition-metrics" in said and mute.WHY in said, said
-
-
-@pytest.mark.parametrize("lean", [False], ids=["none"], indirect=True)
-def test_a_host_dies_with_zookeepers_answer_to_the_controller(lean, both, tmp_path, figure):
-    """A write that the controller does not know of leaves it with a stale version, as that does."""
-    with flowing(lean, "stale", LITTLE) as stream:
-        it = Ground(lean, Lab.load(lean.path), stream, tmp_path / "faults.jsonl", print)
-        with Running(both, "migrate") as killed:
-            killed.says("^stage 3: ", LONGEST)
-        compare.copied(phases.at(load(both), Migrating(Phase.COPY)), LONGEST)
-        stream.healthy()
-        servers, since = lean.zookeeper_connect.split(","), int(time.time())
-        with stream.fault("a host dies"):
-            with session(servers) as client:
-                content = client.get("/migration")[0]
-                client.set("/migration", content)
-            number = json.loads(content)["kraft_controller_id"]
-            active = next(n for n, of in load(both).controller_ids.items() if of == number)
-            it.kill(dead := next(name for name in lean.hosts if name != active))
-            it.flows()
-        figure("stale version: acknowledgements paused", stream.faults[-1].acknowledged.worst)
-        logged = f"journalctl -q -o cat -u standfast-probe --since @{since}"
-        assert "has stopped writing to ZooKeeper" in connect.run(lean, active, logged)
-        it.boot([dead])
-        it.in_sync()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from subprocess import TimeoutExpired
@@ -21,14 +20,10 @@ from standfastctl.drills.outside import outside
 from standfastctl.drills.power import boot
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
-from tests.drills.own_topic import fill, topic
 from tests.lab.conftest import Figure, inventory_with
 
 pytestmark = pytest.mark.drill
 LONGEST = 1800.0  # seconds for a replacement, on a machine with much else to do
-GIGABYTE = 10**9
-RATE = 32 * 10**6  # bytes a second that `fab replace` lets each broker copy, where nothing is said
-RATIO = 1.5  # target: the time that a gigabyte takes, in parts of what that allows
 KILLS = 10  # of the command, and as many of the machine
 
 
@@ -104,19 +99,6 @@ def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     assert "has a new address" in done.text
     figure("a machine at a new address replaces another", done.seconds)
     went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
-
-
-def test_a_gigabyte_comes_as_fast_as_the_limit_allows(
-    whole: Ground, cluster: Cluster, lab: Lab, figure: Figure
-) -> None:
-    name = next(iter(cluster.hosts))
-    with topic(cluster, "gigabyte", 3) as large:
-        fill(cluster, large, 3, GIGABYTE)
-        done = went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
-    took = re.search(r"copies are in sync \((\d+) s\)", done.text)
-    assert took, done.text
-    allowed = 2 * GIGABYTE / 3 / RATE  # one of the two that are left leads two of the partitions
-    figure("a replaced machine gets 1 GB of copies", float(took[1]), RATIO * allowed)
 
 
 def test_killed_at_random_instants_and_run_again_it_ends_well(

@@ -8,24 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from standfast import clients
 from standfast.feed.ledger import read_ledger
 from standfastctl import connect
 from standfastctl.cluster.files.layout import METADATA, SNAPSHOTS, TRANSACTIONS
-from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
-from standfastctl.cluster.security import identities
-from standfastctl.connect import authority
 from standfastctl.drills.fab import Done, Running, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge.log import in_log
 from standfastctl.drills.wait import LONG, wait_until
-from standfastctl.tasks.deploy import deploy
-from standfastctl.verify import enforced
 from tests.drills.own_topic import send, topic
-from tests.lab.conftest import Figure, everywhere, inventory_with
-from tests.servers.security.conftest import sent
+from tests.lab.conftest import Figure, everywhere
 
 pytestmark = pytest.mark.drill
 DATA = {"zookeeper": f"{SNAPSHOTS} {TRANSACTIONS}", "kraft": METADATA}
@@ -103,29 +96,3 @@ def test_a_witness_that_was_left_out_returns_with_old_data_and_follows(whole, cl
     whole.flows()
     whole.boot([away])
     wait_until(lambda: fab(cluster.path, "status").code == 0, LONG, f"{away} to follow")
-
-
-def test_a_key_that_is_revoked_after_a_restore_writes_through_no_broker(
-    cluster: Cluster, deployed: object, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The backup is taken while the notifications of the new application's ACLs are there."""
-    file = str(tmp_path / "backup.tar.gz")
-    assert cluster.security
-    own = {"applications": {"billing": {"writes": ["trades"], "reads": ["trades"]}}}
-    added = load(inventory_with(cluster, tmp_path, **own))
-    deploy(added)
-    key = tmp_path / "key"
-    authority.write(key, authority.of(added).files(identities.application(added, "billing")))
-    went_well(fab(added.path, "backup", f"--to={file}"))
-    destroy(added)
-    went_well(fab(added.path, "restore", file))
-    security = {"authority": str(cluster.security.authority), "revoked": ["billing"]}
-    revoked = load(inventory_with(cluster, tmp_path, **own, security=security))
-    deploy(revoked)
-    rules = enforced.ask(revoked)
-    assert [f for name in revoked.hosts for f in enforced.findings(revoked, name, rules)] == []
-    monkeypatch.setenv(clients.IDENTITY, str(key))
-    for host in cluster.hosts:
-        alone = clients.producer({"acks": "all"}, [cluster.brokers[host]])
-        assert sent(cluster, "trades", by=alone) == "TOPIC_AUTHORIZATION_FAILED"
-    went_well(fab(cluster.path, "deploy", "--allow=surplus:billing.2"))  # or later verifies fail

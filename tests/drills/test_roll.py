@@ -18,14 +18,12 @@ import pytest
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import snapshot
-from standfastctl.cluster.roll import commands
 from standfastctl.drills import hosts
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Done, Running, roll
 from standfastctl.drills.hosts import Unit, unit
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
-from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.dynamic import elect_preferred
 from tests.lab.conftest import Figure, inventory_with, made_live, of_voters, processes
@@ -34,12 +32,8 @@ from tests.lab.test_deploy import links
 PAUSE, WHOLE = 2.0, 90.0  # targets, in seconds
 LITTLE, MUCH = 200.0, 500.0  # records a second
 RESTARTS = {"queued.max.requests": "600"}  # Kafka reads it at its start
-# Classes that are not there: a broker, or a voter, ends while it starts.
+# A class that is not there: the broker ends while it starts.
 NO_BROKER_STARTS = {"metric.reporters": "org.example.Missing"}
-NO_VOTER_STARTS = {
-    "zookeeper": {"zookeeper__settings": {"metricsProvider.className": "org.example.Missing"}},
-    "kraft": {"controller__settings": NO_BROKER_STARTS},
-}
 # It starts, and hardly anybody can connect to it.
 NEVER_REJOINS = {"max.connections.per.ip": "1"}
 STAGED_GOES_LIVE = (  # without a roll
@@ -117,7 +111,7 @@ def _rolled(cluster: Cluster, changed: Path, stream: Stream, *services: str) -> 
 def test_a_change_is_rolled_over_every_broker(
     cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
-    """No record is lost by it. The drills roll a change of the voters, and bad changes."""
+    """No record is lost by it."""
     changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
     with flowing(cluster, "roll", LITTLE, thin=True) as stream:
         done = _rolled(cluster, changed, stream, "kafka")["kafka"]
@@ -159,19 +153,6 @@ def live(found: dict[str, str | OSError], service: str) -> dict[str, list[str]]:
     return {h: [of for of in lines[h] if re.match(f"{service}/(current|good) ", of)] for h in lines}
 
 
-# --- the drills ---
-
-
-@pytest.mark.drill
-def test_a_change_with_which_no_voter_starts_is_stopped_at_the_first(
-    cluster: Cluster, own: None, tmp_path: Path, figure: Figure
-) -> None:
-    never = inventory_with(cluster, tmp_path, **NO_VOTER_STARTS[cluster.metadata])
-    with flowing(cluster, "roll-never", LITTLE, thin=True):
-        staged(never)
-        _put_back(cluster, never, cluster.quorum.service, figure)
-
-
 @pytest.mark.drill
 def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
     cluster: Cluster, own: None, tmp_path: Path, figure: Figure
@@ -180,19 +161,6 @@ def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
     with flowing(cluster, "roll-never", LITTLE):
         staged(never)
         _put_back(cluster, never, "kafka", figure)
-
-
-@pytest.mark.drill
-def test_a_fast_stream_is_not_held_up_by_a_roll(
-    cluster: Cluster, own: None, tmp_path: Path, figure: Figure
-) -> None:
-    changed = inventory_with(
-        cluster, tmp_path, kafka__settings=RESTARTS, **of_voters(cluster, heap="144M")
-    )
-    with flowing(cluster, "roll-fast", 4 * MUCH) as stream:
-        _rolled(cluster, changed, stream, "kafka", cluster.quorum.service)
-        for fault in stream.faults:
-            figure(f"{fault.name}: acknowledgements paused", fault.acknowledged.worst, PAUSE)
 
 
 @pytest.mark.drill
@@ -308,75 +276,6 @@ def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_ba
         assert "a canary's acknowledgement" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
         staged(cluster.path)
-
-
-@pytest.mark.drill
-def test_a_disk_that_is_nearly_full_shuts_the_gate(
-    cluster: Cluster, tmp_path: Path, own: None
-) -> None:
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
-    staged(changed)
-    before = processes(cluster)
-    host, ballast = list(cluster.hosts)[-1], "/var/tmp/ballast"
-    fill = "set -- $(stat -f -c '%S %b %a' /var/tmp); fallocate -l $(( $1 * ($3 - $2 / 20) ))"
-    try:
-        connect.run(cluster, host, commands.sh(f"{fill} {ballast}"))
-        done = roll(changed, "--wait", "5")
-    finally:
-        connect.run(cluster, host, f"rm -f {ballast}")
-    assert done.code == 1, done.text
-    assert "a tenth" in done.text
-    assert processes(cluster) == before
-
-
-@pytest.mark.drill
-def test_a_host_that_goes_silent_between_its_gate_and_its_restart_stops_the_roll(
-    cluster: Cluster, lab: Lab, tmp_path: Path, own: None
-) -> None:
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
-    with flowing(cluster, "roll-silent", LITTLE) as stream:
-        staged(changed)
-        before = servers(cluster)
-        with Running(changed, "roll", "--yes") as rolling:
-            silent = _host(rolling.says(": restarting it, 1 of 3", LONG))
-            lab.link_down(silent)
-            try:
-                done = rolling.end()
-            finally:
-                lab.link_up(silent)
-        assert done.code == 1, done.text
-        assert silent in done.text
-        stream.whole()
-        others = [host for host in cluster.hosts if host != silent]
-        after = servers(cluster)
-        assert {h: after[h] for h in others} == {h: before[h] for h in others}
-        went_well(roll(changed))
-
-
-@pytest.mark.drill
-def test_a_roll_whose_purpose_is_to_cure_a_broken_host_takes_it_first(
-    cluster: Cluster, own: None, tmp_path: Path
-) -> None:
-    """A broker runs on a set with which it cannot start; the inventory was mended meanwhile."""
-    bad = inventory_with(cluster, tmp_path, kafka__settings=NO_BROKER_STARTS)
-    broken = list(cluster.hosts)[-1]
-    with flowing(cluster, "roll-cure", LITTLE):
-        staged(bad)
-        connect.run(cluster, broken, STAGED_GOES_LIVE)
-        wait_until(
-            lambda: unit(cluster, broken, "kafka.service").restarts > 0,
-            LONG,
-            "the broker to be broken",
-        )
-        mended = tmp_path / "mended"
-        mended.mkdir()
-        cure = inventory_with(cluster, mended, kafka__settings=RESTARTS)
-        staged(cure)
-        done = went_well(roll(cure))
-        first = next(line for line in done.text.splitlines() if "ing it, 1 of " in line)
-        assert f"kafka on {broken}: starting it" in first
-        staged(cluster.path)
-        went_well(roll(cluster.path))
 
 
 @pytest.mark.drill

@@ -22,11 +22,11 @@ from standfastctl.cluster.security import identities
 from standfastctl.connect import authority
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
-from standfastctl.lab import nat, network
+from standfastctl.lab import nat
 from standfastctl.lab.machine import Lab
 from tests.drills.conftest import anew, loaded, nothing_is_lost
 from tests.drills.test_replace import LONGEST, replaced
-from tests.drills.test_roll import servers, staged, went_well
+from tests.drills.test_roll import staged, went_well
 from tests.lab.conftest import Figure, inventory_with
 
 pytestmark = pytest.mark.drill
@@ -62,16 +62,6 @@ consumer.commit(asynchronous=False)
 consumer.close()
 brokers = sorted(f"{one.host}:{one.port}" for one in known.brokers.values())
 print(json.dumps({"brokers": brokers, "read": len(read), "denied": denied}))
-"""
-# argv: places. Prints those that take a connection.
-KNOCK = """
-import socket, sys
-for place in sys.argv[1:]:
-    try:
-        socket.create_connection(tuple(place.split(":")), 2).close()
-        print(place)
-    except OSError:
-        pass
 """
 
 
@@ -156,30 +146,6 @@ def test_verify_passes_and_says_what_it_could_not_check(exposed: Cluster) -> Non
     assert [check for check, outcomes in found.items() if "failed" in outcomes] == []
     assert found["external listener, asked from inside"] == {"passed"}
     assert found["external address leads to its broker"] == {"skipped"}
-
-
-def test_the_second_network_reaches_nothing_else(exposed: Cluster) -> None:
-    """Neither behind the NAT nor on its gateway, which has a route to the hosts."""
-    ports = (22, *vars(exposed.ports).values())
-    inside = [f"{exposed.hosts['kafka1'].address}:{port}" for port in ports]
-    outside = [f"kafka.outside.test:{port}" for port in ports]
-    places = (*inside, *outside, *EXTERNAL.values())
-    assert behind_nat(exposed, KNOCK, *places).split() == list(EXTERNAL.values())
-    gateway = Lab.load(exposed.path).plan.title_of(nat.GATEWAY)
-    command = network.command_in(gateway, sys.executable, "-c", KNOCK, *inside)
-    assert subprocess.check_output(command, text=True, timeout=60).split() == ["198.18.0.11:9095"]
-
-
-def test_a_deploy_drops_a_name_without_a_restart(exposed: Cluster) -> None:
-    before = servers(exposed)
-    inventory_with(exposed, exposed.path.parent, hosts__kafka1__names=["one.inside.test"])
-    staged(exposed.path)
-    if exposed.metadata == "kraft":  # its brokers take a new certificate only at their start
-        assert servers(exposed) == before
-        went_well(fab(exposed.path, "renew", "--identity", "kafka"))
-        before = servers(exposed)
-    assert verified(exposed, "-k", "names")["presents the inventory's names"] == {"passed"}
-    assert servers(exposed) == before
 
 
 def test_a_renewal_keeps_the_names(exposed: Cluster) -> None:

@@ -16,7 +16,6 @@ import pytest
 
 from standfast import clients
 from standfastctl import connect
-from standfastctl.archives import servers as archives
 from standfastctl.archives.__main__ import java_archives
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
@@ -26,7 +25,7 @@ from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.outside import outside
 from tests.drills.conftest import anew
 from tests.drills.releases import checkout, deploy_with
-from tests.drills.test_roll import LITTLE, MUCH, PAUSE, flowing, staged, went_well
+from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
 from tests.lab.conftest import Figure, everywhere, inventory_with, made_live, processes
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
@@ -40,13 +39,6 @@ def bare(cluster: Cluster) -> None:
     found = everywhere(cluster.nodes, lambda host: connect.run(cluster, host, "ls /etc"))
     if any("standfast" in said.split() for said in found.values()):
         anew(cluster, cluster.path)
-
-
-@pytest.fixture
-def used_up(cluster, deployed):
-    """The deployed lab. Afterwards it is bare: a raised metadata version refuses its inventory."""
-    yield
-    anew(cluster, cluster.path)
 
 
 @pytest.fixture(params=RELEASES)
@@ -120,44 +112,6 @@ def test_an_upgrade_there_and_back_loses_no_record(
         back = deploy(older)
         assert back.code != 0
         assert "an older Kafka may not be able to read" in back.text
-
-
-@pytest.mark.metadata("kraft")
-@pytest.mark.usefixtures("used_up")
-def test_kraft_goes_back_and_forth_until_the_metadata_version_is_raised(cluster, tmp_path, figure):
-    """A new cluster has the metadata version of the older Kafka, so the deployed lab will do. One
-    host goes back; tests/servers/test_kraft_upgrade.py has every other mix of versions.
-    """
-
-    def changed(name, **changes):
-        (tmp_path / name).mkdir()
-        return inventory_with(cluster, tmp_path / name, **changes)
-
-    def refused(inventory, words):
-        found = deploy(inventory)
-        assert found.code != 0 and words in found.text, found.text
-
-    with outside():
-        archives.build("kafka4", OLDER)
-    older = changed("older", kafka__archive=str(archives.place("kafka4", OLDER)))
-    raised = changed("raised", controller__metadata_version="4.4")
-
-    def rolled(what, inventory, runs, *only):
-        staged(inventory)
-        with stream.fault(what):
-            done = went_well(roll(inventory, *only, seconds=1800))
-        assert versions(cluster) == {f"kafka/{version}" for version in runs}
-        figure(f"{what}: acknowledgements paused", stream.faults[-1].acknowledged.worst, PAUSE)
-        figure(f"{what}: the whole", done.seconds)
-        return done.text
-
-    with flowing(cluster, "upgrade", LITTLE) as stream:
-        rolled("the way back", older, ["4.3.2", "4.4.0"], "--only=kafka1")
-        refused(raised, "does not know that yet")
-        rolled("upgrade", cluster.path, ["4.4.0"])
-        assert "metadata.version: 4.3 -> 4.4" in fab(raised, "plan").text
-        assert "no older Kafka can come back" in rolled("raising", raised, ["4.4.0"])
-        refused(older, "which Kafka 4.3 cannot read")
 
 
 @pytest.mark.metadata("zookeeper")

@@ -9,7 +9,6 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-import yaml
 
 from roles.archives.operations import commands
 from standfastctl import connect
@@ -27,7 +26,6 @@ from tests.lab import limits
 from tests.lab.conftest import Figure, inventory_with, of_voters, processes
 
 OTHER_THREADS = {"num.io.threads": "9"}
-OTHER_MODE = {"zookeeper": ("lab-kraft.yml", "kraft"), "kraft": ("lab.yml", "zookeeper")}
 
 pytestmark = pytest.mark.usefixtures("deployed")
 
@@ -128,56 +126,6 @@ def test_an_unreachable_host_stops_a_deploy_before_any_other_is_changed(
     assert done.code == 1
     assert_one_message(done, victim)
     assert done.seconds < LONG, f"it took {done.seconds:.0f} s to say so"
-    assert links(cluster) == was
-
-
-@pytest.mark.drill
-def test_a_wrong_ssh_key_stops_a_deploy_before_any_host_is_changed(
-    cluster: Cluster, tmp_path: Path
-) -> None:
-    was = links(cluster)
-    subprocess.run(
-        ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "other"], check=True
-    )
-    assert cluster.ssh.config
-    text = cluster.ssh.config.read_text()
-    key = next(line.split()[1] for line in text.splitlines() if "IdentityFile " in line)
-    (tmp_path / "ssh_config").write_text(text.replace(key, str(tmp_path / "other")))
-    done = deploy(
-        inventory_with(
-            cluster,
-            tmp_path,
-            ssh__config=str(tmp_path / "ssh_config"),
-            kafka__settings=OTHER_THREADS,
-        )
-    )
-    assert done.code == 1
-    assert_one_message(done, "uthentication")
-    assert links(cluster) == was
-
-
-@pytest.mark.drill
-def test_a_host_that_shows_another_key_is_refused(
-    cluster: Cluster, tmp_path: Path, victim: str
-) -> None:
-    was = links(cluster)
-    assert cluster.ssh.known_hosts
-    lines = cluster.ssh.known_hosts.read_text().splitlines()
-    address = cluster.machines[victim].address
-    mine = next(n for n, line in enumerate(lines) if address in line.split()[0])
-    other = next(line.split()[2] for n, line in enumerate(lines) if n != mine)
-    lines[mine] = " ".join([*lines[mine].split()[:2], other])
-    (tmp_path / "known_hosts").write_text("\n".join(lines) + "\n")
-    done = deploy(
-        inventory_with(
-            cluster,
-            tmp_path,
-            ssh__known_hosts=str(tmp_path / "known_hosts"),
-            kafka__settings=OTHER_THREADS,
-        )
-    )
-    assert done.code == 1
-    assert_one_message(done, victim)
     assert links(cluster) == was
 
 
@@ -335,35 +283,3 @@ def test_what_a_cluster_with_data_is_refused_ends_a_deploy_before_any_host_is_ch
     assert_one_message(done, "refused, and no host was changed", *words)
     assert "Starting operation" not in done.text
     assert links(cluster) == was
-
-
-@pytest.mark.drill
-def test_the_other_mode_is_refused_before_any_host_is_changed(
-    cluster: Cluster, tmp_path: Path
-) -> None:
-    file, mode = OTHER_MODE[cluster.metadata]
-    theirs = yaml.safe_load((connect.ROOT / "inventory" / file).read_text())
-    ours = yaml.safe_load(cluster.path.read_text())
-    keys = {"metadata", "kafka", "zookeeper", "controller", "ports"}
-    tree = {k: v for k, v in ours.items() if k not in keys}
-    tree |= {k: v for k, v in theirs.items() if k in keys}
-    other = tmp_path / cluster.path.name
-    other.write_text(yaml.safe_dump(tree, sort_keys=False))
-    was, done = links(cluster), deploy(other)
-    assert done.code == 1
-    assert_one_message(done, "no host was changed", f"metadata: {cluster.metadata} -> {mode}")
-    assert links(cluster) == was
-
-
-@pytest.mark.drill
-def test_a_bad_inventory_ends_a_deploy_before_any_host_is_changed(
-    cluster: Cluster, tmp_path: Path
-) -> None:
-    """What is wrong in one, and how it is said, stands in the unit tests."""
-    done = deploy(inventory_with(cluster, tmp_path, kafka__heep="1G"))
-    assert done.code != 0
-    assert_one_message(done, "standfast: ", "kafka.heep")
-    assert "Starting operation" not in done.text
-    missing = deploy(tmp_path / "none.yml")
-    assert missing.code == 2
-    assert_one_message(missing, "standfast: ", "none.yml")

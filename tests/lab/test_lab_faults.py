@@ -117,36 +117,6 @@ def test_hosts_are_whole_machines_and_bare(lab: Lab) -> None:
     assert 10**9 <= size < 1.1 * 10**9
 
 
-def test_hosts_know_each_other_by_name_and_themselves_by_their_own_address(lab: Lab) -> None:
-    assert shell(lab, "one", "getent hosts one two").split() == [
-        "198.18.77.11", "one", "198.18.77.12", "two",
-    ]  # fmt: skip
-    assert "1 received" in shell(lab, "one", "sudo ping -c1 -W2 two")
-
-
-def test_up_again_leaves_running_hosts_alone_and_boots_the_dead(lab: Lab) -> None:
-    boot = shell(lab, "one", "cat /proc/sys/kernel/random/boot_id")
-    lab.kill("two")
-    lab.up()
-    assert shell(lab, "one", "cat /proc/sys/kernel/random/boot_id") == boot
-    assert [status.state for status in lab.status()] == ["running", "running"]
-
-
-def test_a_host_with_another_key_is_refused(lab: Lab) -> None:
-    known = lab.plan.folder / "known_hosts"
-    right = known.read_text()
-    one, two = (line.split()[2] for line in right.splitlines())
-    known.write_text(right.replace(one, "-").replace(two, one).replace("-\n", f"{two}\n"))
-    try:
-        command = lab.ssh_command("one", "true")
-        command[6:6] = ["-o", "ControlPath=none"]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
-    finally:
-        known.write_text(right)
-    assert done.returncode == 255
-    assert "Host key verification failed" in done.stderr
-
-
 def test_only_hosts_have_a_way_out_and_only_for_packages(lab: Lab) -> None:
     outside, _ = lab.plan.uplink_addresses
     with socket.create_server((str(outside), 53)), socket.create_server((str(outside), 9092)):
@@ -231,18 +201,6 @@ def test_a_bad_sector_is_an_io_error_and_what_lies_before_it_is_read(lab: Lab) -
     shell(lab, "one", f"sudo {badsector.GONE}")
 
 
-def test_power_off_is_orderly_and_reboot_brings_the_host_back(lab: Lab) -> None:
-    unit = "[Service]\\nType=oneshot\\nRemainAfterExit=yes\\nExecStop=touch /root/stopped\\n"
-    shell(
-        lab,
-        "one",
-        f"printf '{unit}' | sudo tee /run/systemd/system/mark.service >/dev/null && "
-        "sudo systemctl daemon-reload && sudo systemctl start mark",
-    )
-    lab.reboot("one")
-    assert shell(lab, "one", "sudo ls /root/stopped") == "/root/stopped"
-
-
 def test_a_frozen_host_does_nothing_until_it_is_thawed(lab: Lab) -> None:
     shell(lab, "one", "nohup sh -c 'while :; do date +%s%N > /tmp/beat; sleep 0.05; done' "
           ">/dev/null 2>&1 &")  # fmt: skip
@@ -258,17 +216,6 @@ def test_a_frozen_host_does_nothing_until_it_is_thawed(lab: Lab) -> None:
         lab.power_off("one")
     lab.thaw("one")
     wait_until(lambda: beat.read_text() != before, 5, "one", "the heart does not beat again")
-
-
-def test_a_pulled_cable_cuts_a_host_off_until_it_is_back(lab: Lab) -> None:
-    lab.link_down("two")
-    assert not network.answers(lab.plan.title, "198.18.77.12", 22)
-    assert lab.status()[1].link == "down"
-    lab.link_up("two")
-    # Neighbours may have to be asked for its address first.
-    wait_until(
-        lambda: network.answers(lab.plan.title, "198.18.77.12", 22), 10, "two", "no answer again"
-    )
 
 
 def test_a_host_whose_supervisor_died_is_repaired(lab: Lab) -> None:

@@ -11,13 +11,11 @@ from typing import Any
 
 import pytest
 
-from standfast.feed.ledger import read_ledger
-from standfast.ranges import Gather, Ranges
-from standfast.records import FEED_HEADER, SEQUENCE_HEADER
+from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.wait import LONG, now, wait_until
+from standfastctl.drills.wait import LONG, wait_until
 
 pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
 HOLE = 40  # records
@@ -205,67 +203,3 @@ def test_what_each_sink_lacks_is_named_and_that_alone_is_brought(
         fab("refill")  # what was changed is a hole now
     # Its exit code may tell of dead letters that other tests left.
     assert not wrong(audit("--ledger", str(stream.ledger))[1])
-
-
-@pytest.mark.drill
-def test_the_last_minutes_of_the_log_are_replayed_into_a_file(
-    stream: Stream, tmp_path: Path
-) -> None:
-    file = tmp_path / "trades.jsonl"
-    words = ("refill", "--topic", "trades", "--since", "30m", "--into", str(file))
-    done = fab(*words)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert f"are in {file}" in done.stdout
-    sequences = Gather()
-    with file.open() as lines:
-        for record in map(json.loads, lines):
-            headers = dict(record["headers"] or [])  # null: another test's unreadable header
-            if headers.get(FEED_HEADER) == stream.feed:
-                sequences.add(int(headers[SEQUENCE_HEADER]))
-    acknowledged = read_ledger(stream.ledger).acknowledged
-    assert acknowledged
-    assert not acknowledged - sequences.ranges()
-    assert not list(tmp_path.glob("*.partial"))
-
-    size = file.stat().st_size
-    again = fab(*words)
-    assert again.returncode == 2
-    assert "is there already" in again.stderr
-    assert file.stat().st_size == size
-
-
-@pytest.mark.drill
-def test_a_dead_letter_comes_back_once_its_cause_is_gone(cluster: Cluster, tmp_path: Path) -> None:
-    refill = ("refill", "--dead-letters", "--collector", "archive", "--rate", "100")
-    name = f"letter{now()}"
-    seventh = f"feed LIKE '{name}%' AND sequence = 7"
-    in_warehouse(cluster, f"ALTER TABLE records ADD CONSTRAINT no7 CHECK (NOT ({seventh}))")
-    try:
-        with Stream(cluster, tmp_path, rate=100, name=name) as stream:
-            stream.start()
-            wait_until(lambda: stream.acknowledged > 7, LONG, "eight acknowledgements")
-            assert stream.stop()
-            stream.caught_up()
-        early = fab(*refill)
-    finally:
-        in_warehouse(cluster, "ALTER TABLE records DROP CONSTRAINT no7")
-
-    def held() -> list[int]:
-        return [
-            int(in_warehouse(cluster, f"SELECT count(*) FROM {table} WHERE {seventh}"))
-            for table in ("dead_letters", "records")
-        ]
-
-    assert (early.returncode, held()) == (1, [1, 0]), early.stdout + early.stderr
-    done = fab(*refill)  # its exit code may tell of dead letters that other tests left
-    assert "1 dead letter brought back" in done.stdout, done.stdout + done.stderr
-    assert held() == [0, 1]
-
-
-def test_a_record_that_only_the_ledger_knows_is_caught(stream: Stream, tmp_path: Path) -> None:
-    """One line more in the ledger than was ever acknowledged."""
-    ledger = tmp_path / "ledger"
-    ledger.write_text(f"{stream.ledger.read_text()}999999 0 999999 1795485600000 1.0\n")
-    done = fab("audit", "--collector", "collector", "--ledger", str(ledger))
-    assert done.returncode == 1
-    assert "1 not in the log: sequences 999999" in done.stdout

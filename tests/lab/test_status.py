@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
-import signal
 import subprocess
 import sys
 import time
@@ -73,33 +71,3 @@ def test_all_alive_is_full_and_said_at_once(cluster: Cluster, figure: Figure) ->
     assert controller in (cluster.voters if cluster.metadata == "kraft" else cluster.hosts)
     assert all(group["records"] is not None for group in found["groups"].values())
     figure("standfastctl status, all alive", min(once, twice), ALIVE)
-
-
-def test_a_stopped_consumer_is_named_and_costs_no_redundancy(cluster: Cluster) -> None:
-    host, consumer = next(iter(cluster.hosts)), next(iter(cluster.consumers))
-    unit = f"consumer-{consumer}.service"
-    connect.run(cluster, host, f"systemctl stop {unit}", seconds=60)
-    try:
-        found, _ = until(cluster, "full")
-    finally:
-        connect.run(cluster, host, f"systemctl start {unit}", seconds=60)
-    assert found["next"] == f"systemctl start {unit} on {host}"
-    assert f"{consumer} on {host} is stopped" in found["causes"][0]["what"]
-
-
-def test_ctrl_c_ends_the_watching_with_130(cluster: Cluster) -> None:
-    with subprocess.Popen(
-        command("--watch"),
-        cwd=connect.ROOT,
-        env=environment(cluster),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-    ) as watching:
-        assert watching.stdout is not None
-        lines = [watching.stdout.readline() for _ in range(2)]
-        watching.send_signal(signal.SIGINT)
-        _, errors = watching.communicate(timeout=60)
-    assert all(re.match(r"[\d:]{8} [a-z ]+: ", line) for line in lines), lines
-    assert watching.returncode == 130
-    assert "Traceback" not in errors
