@@ -10,8 +10,8 @@ VENV := .venv/bin/
 # 3: every record is there, and a pause missed its target. make has one code for all failures, and this is none.
 OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
-.PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-long \
-  test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
+.PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-lab \
+  release-check test-long test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
   bench bench-intake bench-spool bench-store bench-metrics bench-rest bench-deploy bench-failover bench-growth
 
 help: ## this list
@@ -42,7 +42,8 @@ endif
 dist: .venv/.whole ## build the archives now; a command that needs one builds it anyway
 	@$(VENV)python -m standfastctl.archives
 
-names: setup dist ## are the committed names of Kafka's, ZooKeeper's and librdkafka's settings current?
+names: dist ## are the committed names of Kafka's, ZooKeeper's and librdkafka's settings current?
+	@sh setup.sh java
 	@$(VENV)python -m standfastctl.archives --names
 
 lab-up: setup ## three hosts, two witnesses and a database on this machine
@@ -74,82 +75,81 @@ demo: .venv/.whole ## bring the lab up, deploy, stream, break things, show that 
 # A test that hangs ends after 20 minutes, all of them after 60, and the summary is printed even so.
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
 KRAFT := INVENTORY=inventory/lab-kraft.yml
+LAB_FOLDERS := tests/lab tests/drills
+# One drill can take half an hour on two cores, and a file of them several hours.
+DRILL := --timeout 3600 --durations 15
 
-# Six hosts would install the same Java for a minute: the hardened one and the database's do it for all.
 # The servers' tests wait a lot, and take longest: lint and unit tests fill their gaps.
-# KRaft's lab repeats only what depends on the mode: the deploy, the ladder and verify.
-test: setup ## everything: lint, unit tests, and the real thing on a new lab of each mode
-	@$(KRAFT) $(VENV)python -m standfastctl.lab down
-	@$(VENV)python -m standfastctl.lab down
-	@$(MAKE) --no-print-directory -j --output-sync servers lab-alone lint unit BARE="kafka2 db1" BESIDE="nice -n 5"
-	@$(LAB_TESTS) -m "not drill" tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
-	@$(VENV)python -m standfastctl.lab down
-	@$(KRAFT) $(VENV)python -m standfastctl.lab up --bare
-	@$(KRAFT) $(LAB_TESTS) -m "not drill" tests/drills/test_ladder.py
-	@$(KRAFT) $(VENV)python -m standfastctl.lab down
+test: .venv/.whole ## lint, unit tests, and real ZooKeeper, Kafka and KRaft on loopback; no root
+	@sh setup.sh servers
+	@$(MAKE) --no-print-directory -j --output-sync servers lint unit BESIDE="nice -n 5"
 
-lab-alone: lab-up
-	@$(LAB_TESTS) --session-timeout 900 tests/lab/test_lab_faults.py
+# tests/tiers.py says which test belongs to which tier. A tier takes down the labs that are up.
+test-lab: setup dist ## deploy, verify and the ladder, on a new lab of each mode; as root
+	@INVENTORY=inventory/lab.yml $(LAB_TESTS) --tier lab $(LAB_FOLDERS)
+	@$(KRAFT) $(LAB_TESTS) --tier lab $(LAB_FOLDERS)
 
-# Out of Debian's package, which is not installed: that would start a Prometheus on this machine.
-build/promtool: | tools
-	@mkdir -p $@.d && cd $@.d && get() { apt-get -qq download promtool || apt-get -qq download prometheus; } \
-	  && { get 2>/dev/null || { apt-get -qq update && get; }; } \
-	  && dpkg-deb --fsys-tarfile *.deb | tar -x ./usr/bin/promtool
-	@mv $@.d/usr/bin/promtool $@ && rm -r $@.d
+# pytest exits with 5 where ONLY leaves nothing for a lab.
+release-check: setup dist build/release/.whole ## from the wheel: recovery, attacks and random faults on KRaft, and a cluster's life; ONLY=test_restore
+	@rm -rf build/release/wheel build/release-check.txt
+	@$(VENV)python -m hatchling build --target wheel --directory build/release/wheel
+	@build/release/bin/pip install --quiet --disable-pip-version-check --no-deps --force-reinstall build/release/wheel/*.whl
+	@STANDFAST_PROJECT=$(CURDIR) build/release/bin/python -P -m standfastctl.archives
+	@failed=0; for lab in lab-kraft lab; do \
+	  INVENTORY=inventory/$$lab.yml $(VENV)pytest $(DRILL) -v --tier release --program build/release/bin/standfastctl \
+	    -k '$(ONLY)' $(LAB_FOLDERS) || [ $$? = 5 ] || failed=1; done; \
+	  [ -s build/release-check.txt ] || { echo "release-check: no part ran; ONLY takes a file's name, such as test_restore"; exit 1; }; \
+	  echo; cat build/release-check.txt; exit $$failed
+
+lab-alone: setup
+	@INVENTORY=inventory/lab.yml $(LAB_TESTS) tests/lab/test_lab_faults.py
 
 pages: setup ## the cluster's page in Chromium: five states, three widths, light and dark; pictures in build/pages
 	@sh setup.sh chromium
 	@$(LAB_TESTS) -q tests/servers/monitoring/test_page.py
 
-servers: names build/promtool ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
+servers: names ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters that move), the alert rules
+	@sh setup.sh servers
 	@$(LAB_TESTS) --session-timeout 1800 -n 4 --dist loadfile -m "not drill" tests/servers
 
-# One drill can take half an hour on two cores, and a file of them several hours.
-DRILL := --timeout 3600 --durations 15
-
-check: setup ## one test file on the lab that is there: T=tests/drills/test_faults.py, or T="… -k kill_9"
+check: setup dist ## one test file on the lab of INVENTORY, which stays up: T=tests/drills/test_faults.py, or T="… -k kill_9"
 	@$(VENV)pytest $(DRILL) --maxfail 3 $(or $(T),$(error check: say which: T=tests/drills/test_faults.py))
 
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
 	@$(VENV)python -m standfastctl.drills.push
 
-# The parts of test-long, each recorded under its own name: only the lab's depends on INVENTORY.
+# The parts of test-long, each recorded under its own name: every lab, unless INVENTORY names one.
 # Hypothesis looks for new cases here; above it tries the same ones each time.
-# On another lab than the default, `make test` leaves out the unmarked tests too.
 LONG := $(VENV)pytest -p tests.progress
 LONG_UNIT := --long-mode hypothesis -m hypothesis tests/unit
 LONG_SERVERS := --long-mode loopback -m drill tests/servers
-long_lab = --long-mode $(1) $(if $(filter inventory/lab.yml,$(1)),-m drill) \
-  tests/lab tests/drills --ignore tests/lab/test_lab_faults.py
+LONG_LABS := $(if $(filter file,$(origin INVENTORY)),$(sort $(wildcard inventory/lab.yml inventory/lab-*.yml)),$(INVENTORY))
+LONG_LAB := --long-mode $$lab --tier long $(LAB_FOLDERS)
 RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
   $(if $(MINUTES),--long-until $$(($(shell date +%s) + 60 * $(MINUTES))))
 
-test-long: dist lab-up ## what `make test` leaves out, on the lab of INVENTORY: hours; resumes; ONLY=test_roll, MINUTES=60, AGAIN=1
-	@sh setup.sh kcat chromium vde
-	@$(RESUME) -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT)
-	@$(RESUME) $(DRILL) $(LONG_SERVERS)
-	@$(RESUME) $(DRILL) $(call long_lab,$(INVENTORY))
+test-long: setup dist ## all other tests: many hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
+	@sh setup.sh servers kcat chromium vde
+	@failed=0; run() { $(RESUME) "$$@" || { [ $$? != 2 ] || exit 2; failed=1; }; }; \
+	  run -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT); run $(DRILL) $(LONG_SERVERS); \
+	  for lab in $(LONG_LABS); do export INVENTORY=$$lab; run $(DRILL) $(LONG_LAB); done; \
+	  exit $$failed
 
-# A mode's lab, and the labs for the drills that it skips.
-report_lab = export INVENTORY=$(1); report --long-others '$(2:%=inventory/lab-%.yml)' $(call long_lab,$(1))
-
-test-long-report: .venv/.whole ## which of those passed on this commit, in each mode? needs no lab
+test-long-report: .venv/.whole ## which of those passed on this code? needs no lab
 	@report() { $(LONG) -qq --long-report "$$@" || missing=1; }; missing=0; \
 	  report $(LONG_UNIT); report $(LONG_SERVERS); \
-	  $(call report_lab,inventory/lab.yml,four five voters); \
-	  $(call report_lab,inventory/lab-kraft.yml,kraft-full kraft-four kraft-five); \
+	  for lab in $(LONG_LABS); do export INVENTORY=$$lab; report $(LONG_LAB); done; \
 	  exit $$missing
 
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
 	@$(VENV)python -m standfastctl.drills.quiet
 
 five: setup dist ## five brokers of which any two die, on a lab of their own
-	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab up
-	@INVENTORY=inventory/lab-five.yml $(VENV)pytest $(DRILL) tests/drills/test_five_brokers.py
-	@INVENTORY=inventory/lab-five.yml $(VENV)python -m standfastctl.lab down
+	@INVENTORY=inventory/lab-five.yml $(VENV)pytest $(DRILL) --tier long tests/drills/test_five_brokers.py
 
-drills: test-long ## the same, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
+drills: ## test-long on INVENTORY, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
+	@$(MAKE) --no-print-directory test-long lab-down lab-up INVENTORY=$(INVENTORY)
+	@$(VENV)standfastctl deploy
 	@$(VENV)python -m standfastctl.drills --seed $(or $(SEED),1) $(if $(HOURS),--hours $(HOURS)) $(if $(FAULTS),--faults $(FAULTS)) $(OR_SLOW)
 
 unit: .venv/.whole ## the unit tests: two minutes, no root
@@ -163,7 +163,8 @@ lint: .venv/.whole ## ruff, mypy (strict, but for the older modules that pyproje
 
 build/tools/.whole: standfastctl/archives/tools.lock
 build/ansible/.whole: bench/ansible/requirements.lock
-build/tools/.whole build/ansible/.whole:
+build/release/.whole: requirements.lock
+build/tools/.whole build/ansible/.whole build/release/.whole:
 	@$(PYTHON) -m venv --clear $(@D)
 	@$(@D)/bin/pip install --quiet --disable-pip-version-check --require-hashes -r $<
 	@touch $@

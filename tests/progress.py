@@ -1,14 +1,14 @@
-"""The pytest plugin of `make test-long`: records results by commit and mode, and resumes from them.
+"""The pytest plugin of `make test-long`: records results by code and lab, and resumes from them.
 
-Tests in a file with a module-scoped fixture of its own continue from each other, and the last often
-judges them all. Such a file is one drill: it is selected, repeated and counted only as a whole.
-Every other test is a drill of its own.
+A drill (tests/tiers.py) is selected, repeated and counted only as a whole.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
+import re
 import subprocess
 import time
 import uuid
@@ -18,10 +18,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.conftest import required_mode
+from tests import tiers
 
 NOT_RUN = {"outcome": "not run", "run": "", "why": ""}
-STATELESS = "deployed"  # module-scoped, but only sees to it that the lab is deployed
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -31,7 +30,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--long-until", type=float, default="inf", help="begin no drill after this Unix time")
     add("--long-again", action="store_true", help="also run what has passed")
     add("--long-report", action="store_true", help="run nothing; exit with 1 if a drill is missing")
-    add("--long-others", default="", help="in the report, the modes that run what this one skips")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -39,65 +37,55 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(Progress(config))
 
 
-def commit(root: Path) -> str:
-    """HEAD, followed by "+" if the tree has uncommitted changes or untracked files."""
+def code(root: Path) -> str:
+    """A digest of HEAD without the docs, followed by "+" if the tree has other code than HEAD."""
 
-    def git(*words: str) -> str:
-        return subprocess.check_output(["git", *words], cwd=root, text=True, timeout=60).strip()
+    def git(*words: str) -> list[str]:
+        said = subprocess.check_output(["git", *words], cwd=root, text=True, timeout=60)
+        return said.splitlines()
 
-    return git("rev-parse", "HEAD") + ("+" if git("status", "--porcelain", "-unormal") else "")
+    files = [line for line in git("ls-tree", "-r", "HEAD") if not re.search(r"\tdocs/|\.md$", line)]
+    changed = git("status", "--porcelain", "-unormal", "--", ".", ":!docs", ":!*.md")
+    return hashlib.sha256("\n".join(files).encode()).hexdigest()[:12] + "+" * bool(changed)
+
+
+def seed() -> int:
+    """SEED, or a number that the committed code gives."""
+    return int(os.environ.get("SEED") or int(code(Path(__file__).parents[1])[:6], 16))
 
 
 class Progress:
     def __init__(self, config: pytest.Config) -> None:
         self.option, self.root = config.option, config.rootpath
         self.file = self.root / "build" / "test-long.jsonl"
-        self.commit, self.run = commit(self.root), uuid.uuid4().hex[:8]
-        self.drills: dict[str, list[pytest.Item]] = defaultdict(list)
+        self.code, self.run = code(self.root), uuid.uuid4().hex[:8]
+        self.drills: list[list[pytest.Item]] = []
         self.firsts: set[pytest.Item] = set()
         self.reports: dict[str, list[pytest.TestReport]] = defaultdict(list)
         self.out_of_time, self.exit = False, 0
         self.latest: dict[tuple[str, str], dict] = {}  # by mode and test
-        if self.file.exists() and not self.commit.endswith("+"):
+        if self.file.exists() and not self.code.endswith("+"):
             for line in self.file.read_text().splitlines():
                 with suppress(json.JSONDecodeError):  # torn by a crash
                     row = json.loads(line)
-                    if row["commit"] == self.commit:
+                    if row.get("code") == self.code:
                         self.latest[row["mode"], row["test"]] = row
 
-    def states(self, drill: list[pytest.Item], mode: str) -> list[str]:
+    def states(self, drill: list[pytest.Item]) -> list[str]:
         """Each test's latest outcome. Passes count only if one run completed the drill."""
-        rows = [self.latest.get((mode, item.nodeid), NOT_RUN) for item in drill]
+        rows = [self.latest.get((self.option.long_mode, item.nodeid), NOT_RUN) for item in drill]
         states = [row["outcome"] for row in rows]
         if "failed" in states or len({row["run"] for row in rows}) > 1:
             return ["unfinished" if state == "passed" else state for state in states]
         return states
 
-    def reported(self, drill: list[pytest.Item]) -> list[str]:
-        """The outcomes in this mode; for a test that it skipped, that of a mode that ran it."""
-        states = self.states(drill, self.option.long_mode)
-        for mode in self.option.long_others.split():
-            states = [
-                there if here == "skipped" and there != "not run" else here
-                for here, there in zip(states, self.states(drill, mode), strict=True)
-            ]
-        return states
-
     @pytest.hookimpl(trylast=True)  # after -m
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list) -> None:
-        ordered = {
-            item.path
-            for item in items
-            for name, definitions in item._fixtureinfo.name2fixturedefs.items()
-            if definitions[-1].scope in ("module", "class") and name != STATELESS
-        }
-        for item in items:
-            if not required_mode(item):
-                self.drills[str(item.path) if item.path in ordered else item.nodeid].append(item)
+        self.drills = tiers.drills(items)
         words, keep = self.option.long_only.split() or [""], set()
-        for drill in self.drills.values():
+        for drill in self.drills:
             chosen = any(word in item.nodeid for word in words for item in drill)
-            passed = "passed" in self.states(drill, self.option.long_mode)
+            passed = "passed" in self.states(drill)
             if chosen and (self.option.long_again or not passed):
                 keep.update(drill)
                 self.firsts.add(drill[0])
@@ -109,15 +97,15 @@ class Progress:
         if not self.option.long_report:
             return
         count, say = defaultdict(int), session.config.get_terminal_writer().line
-        for drill in self.drills.values():
-            for item, state in zip(drill, self.reported(drill), strict=True):
+        for drill in self.drills:
+            for item, state in zip(drill, self.states(drill), strict=True):
                 count[state] += 1
                 if state != "passed":
                     why = self.latest.get((self.option.long_mode, item.nodeid), NOT_RUN)["why"]
                     say(f"{state:10} {item.nodeid} {why}".rstrip())
         total, passed = sum(count.values()), count.pop("passed", 0)
         rest = "".join(f", {number} {state}" for state, number in count.items())
-        say(f"{self.option.long_mode} at {self.commit}: {passed} of {total} passed{rest}")
+        say(f"{self.option.long_mode} at {self.code}: {passed} of {total} passed{rest}")
         self.exit = int(not total or passed < total)
         session.items.clear()
 
@@ -134,12 +122,12 @@ class Progress:
         reports.append(report)
         if report.when != "teardown":
             return
-        if not self.commit.endswith("+") and commit(self.root) != self.commit:
-            self.commit += "+"  # for the rest of the run: changed code may have been imported
+        if not self.code.endswith("+") and code(self.root) != self.code:
+            self.code += "+"  # for the rest of the run: changed code may have been imported
         outcome = min((one.outcome for one in reports), key=["failed", "skipped", "passed"].index)
         row = {
             "test": report.nodeid,
-            "commit": self.commit,
+            "code": self.code,
             "mode": self.option.long_mode,
             "outcome": outcome,
             "why": "".join(one.longrepr[2] for one in reports if isinstance(one.longrepr, tuple)),
@@ -157,7 +145,7 @@ class Progress:
             session.exitstatus = self.exit
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        if self.commit.endswith("+"):
-            terminalreporter.line("no result counts while the tree has changes: commit them")
+        if self.code.endswith("+"):
+            terminalreporter.line("no result counts while the code has changes: commit them")
         if self.out_of_time:
             terminalreporter.line("the time is up: run it again to resume")

@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-import json
 import re
 import subprocess
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from standfastctl.drills import fab
-from standfastctl.paths import HOME, PROJECT
+from standfastctl.paths import PROJECT
 
-COMMAND = (
-    str(Path(sys.executable).parent / "pyinfra"),
-    "inventory/hosts.py",
-    "deploy.py",
-    "-y",
-)
+# pyinfra's own command line, which users may run too.
+COMMAND = (str(Path(sys.executable).parent / "pyinfra"), "inventory/hosts.py", "deploy.py", "-y")
+# In the deploy's summary, each group of hosts that it changed begins a line.
+CHANGED = re.compile(r"^Deployed .*\n((?:  .*\n?)+)", re.MULTILINE)
 STAGE = re.compile(r"--> Starting operation: (?:(.*?) \| )?(.*?)\s*$")
 ESCAPES = re.compile(r"\x1b\[[0-9;]*m")
 
@@ -32,12 +28,12 @@ class Deployed:
     code: int
     text: str
     seconds: float
-    totals: dict[str, Any] = field(default_factory=dict)
 
     @property
     def changes(self) -> int | None:
-        """How many operations changed a host; None where it ended before it knew."""
-        return self.totals.get("success")
+        """How many groups of hosts it changed; None if it failed."""
+        changed = CHANGED.search(self.text)
+        return None if self.code else len(re.findall(r"(?m)^  \S", changed[1] if changed else ""))
 
     @property
     def last_words(self) -> str:
@@ -48,23 +44,9 @@ class Deployed:
 
 def deploy(inventory: Path, *arguments: str, seconds: float = 900) -> Deployed:
     """Deploy, and return what came of it. Raises TimeoutExpired after `seconds`."""
-    began = time.monotonic()
-    done = subprocess.run(
-        [*COMMAND, "--json", *arguments],
-        cwd=HOME,
-        env=fab.environment(inventory),
-        capture_output=True,
-        text=True,
-        timeout=seconds,
-        check=False,
-    )
-    totals: dict[str, Any] = {}
-    start = done.stdout.find('{"')
-    if start >= 0:
-        result = json.JSONDecoder().raw_decode(done.stdout[start:])[0]
-        totals = result.get("results", result).get("totals", {})
-    text = ESCAPES.sub("", done.stderr + done.stdout[: max(start, 0)])
-    return Deployed(done.returncode, text, time.monotonic() - began, totals)
+    with fab.Running(inventory, "deploy", "--yes", *arguments) as running:
+        done = running.end(seconds)
+    return Deployed(done.code, done.text, done.seconds)
 
 
 def followed(inventory: Path, log: Path, stage: Callable[[str], None]) -> Deployed:

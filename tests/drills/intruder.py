@@ -54,10 +54,11 @@ def doors(cluster: Cluster, machine: str, places: Collection[Place]) -> list[Doo
     """The ports of a machine's broker, voter and node_exporter among the `places` where it listens.
     Only the leader listens at the port for followers.
     """
-    ports, broker, voter = cluster.ports, UNITS["kafka"], UNITS["zookeeper"]
+    ports, broker, voter = cluster.ports, UNITS["kafka"], cluster.quorum.unit
     others = (*STRANGERS, APPLICATION, ELSEWHERE)
     kinds: dict[int, tuple[Any, ...]] = {
         ports.kafka: (broker, VERSIONS, "Failed authentication"),
+        ports.controller: (voter, VERSIONS, "Failed authentication"),
         ports.zookeeper: (voter, SRVR, "Unsuccessful handshake", (*STRANGERS, APPLICATION)),
         ports.zookeeper_election: (voter, BEGINS, "Exception reading or writing", others),
         ports.zookeeper_peer: (voter, BEGINS, "Unexpected exception in LearnerHandler", others),
@@ -101,7 +102,7 @@ def callers(cluster: Cluster, folder: Path, here: str) -> dict[str, ssl.SSLConte
     """
     signs, own = authority.of(cluster), folder / "member"
     other = authority.of(replace(cluster, security=Security(folder / "other")))
-    voter = Identity("zookeeper", "zookeeper", cluster.name, "", here)
+    voter = Identity(cluster.quorum.service, cluster.quorum.service, cluster.name, "", here)
     elsewhere = replace(voter, address="192.0.2.1")
     authority.write(own, signs.files(voter))
     # The applications' authority signs node_exporter's certificate.

@@ -14,8 +14,7 @@ from standfastctl.tasks.identity.settings import JAVA, KCAT
 SOURCES = Path(__file__).with_name("java")
 QUICK = ("-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 WORDS = 10  # as in Clients.java
-TOPIC, GROUP = "TopicAuthorizationException", "GroupAuthorizationException"
-TRANSACTION = "TransactionalIdAuthorizationException"
+TOPIC = "TopicAuthorizationException"
 
 
 def kafka_4() -> str:

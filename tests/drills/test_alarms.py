@@ -29,11 +29,11 @@ from standfastctl.drills.fab import fab
 from standfastctl.drills.ground import DROPIN, Ground
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import loaded
+from tests.drills.common import loaded
 from tests.drills.own_topic import topic
-from tests.lab.conftest import Figure
+from tests.lab.common import Figure
 
-pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("full_lab")]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 # Hands the relay argv[1] records of argv[2] bytes.
@@ -124,7 +124,6 @@ def probe_with(*lines: str, unit: str = "standfast-probe") -> str:
 def whole(
     cluster: Cluster,
     lab: Lab,
-    deployed: object,
     figure: Figure,
     tmp_path_factory: pytest.TempPathFactory,
 ) -> Iterator[Drill]:
@@ -218,7 +217,7 @@ def test_servers_hang(drill: Drill) -> None:
     drill.ended("hang-kafka", f"hang-{voter}")
 
 
-@pytest.mark.metadata("kraft")
+@pytest.mark.lab("deployed", kraft="long", on="full")
 def test_a_broker_cannot_reach_the_controllers(drill: Drill) -> None:
     cluster = drill.cluster
     drill.brings("metadata-lag")

@@ -1,5 +1,4 @@
-"""Somebody tries to get in: with every wrong certificate at every port, with an application's right
-one, with bytes that make no sense. They read along, and look for secrets.
+"""Attacks: wrong and stolen certificates, eavesdropping, malformed bytes, readable secrets.
 
 Each test has its control: what it would see of an open door.
 """
@@ -44,6 +43,7 @@ from standfastctl.queries.knock import OPEN, Place, knock
 from standfastctl.verify import canary, machines
 from standfastctl.verify.strangers import BEGINS
 from tests.drills import wire
+from tests.drills.common import LITTLE, PAUSE, flowing
 from tests.drills.intruder import (
     MEMBER,
     TRACE,
@@ -55,11 +55,10 @@ from tests.drills.intruder import (
 )
 from tests.drills.own_topic import topic
 from tests.drills.planted import Secrets
-from tests.drills.test_roll import LITTLE, PAUSE, flowing
 from tests.lab import aftermath
-from tests.lab.conftest import Figure, everywhere, inventory_with, processes
+from tests.lab.common import Figure, everywhere, inventory_with, processes
 from tests.servers.security.conftest import sent
-from tests.unit.verify.test_strangers import server
+from tests.unit.verify_base import server
 
 HUGE = b"\x7f\xff\xff\xff" + bytes(100)  # a request that says it has two gigabytes
 HALF = b"\x16\x03\x01\x02\x00\x01"  # how TLS begins, and then nothing
@@ -67,15 +66,13 @@ MOST = 5  # half-open connections to a port: of ten that did not log in sshd dro
 ANSWER = 15.0  # seconds for an answer of Kafka's
 
 pytestmark = [
-    pytest.mark.metadata("zookeeper"),
-    pytest.mark.drill,
-    pytest.mark.usefixtures("deployed"),
+    pytest.mark.lab("deployed", zookeeper="long", kraft="release"),
     pytest.mark.filterwarnings("ignore:ssl.TLSVersion"),  # that it is old is why it is tried
 ]
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _behind_the_firewall(cluster: Cluster, deployed: object) -> Iterator[None]:
+def _behind_the_firewall(cluster: Cluster) -> Iterator[None]:
     """The intruder is inside: tests/lab/test_firewall.py has who is not."""
 
     def firewalls(word: str) -> None:
@@ -280,25 +277,28 @@ def test_no_secret_lies_where_others_read(
     request: pytest.FixtureRequest,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Not in a journal, in a process's command, in what a failed test leaves, or in what is printed
-    of another password. A backup has the inventory's, for its owner alone to read.
-    """
-    host, planted, new = next(iter(cluster.hosts)), secrets.token_hex(8), secrets.token_hex(8)
-    hunted = Secrets(cluster, {"what was planted": planted, "the next password": new})
+    """Not in a journal, in a process's command, or in what a failed test leaves."""
+    host, planted = next(iter(cluster.hosts)), secrets.token_hex(8)
+    hunted = Secrets(cluster, {"what was planted": planted})
     connect.run(cluster, host, f"logger {planted}")
     found = everywhere(cluster.machines, hunted.on_machine)
     assert {name: of for name, of in found.items() if of} == {host: {"what was planted"}}
+    monkeypatch.setattr(aftermath, "FAILURES", tmp_path)
+    aftermath.keep(cluster, request.node, "what a failed test leaves")
+    assert hunted.in_files(tmp_path) == {"what was planted"}
 
+
+@pytest.mark.lab("deployed", zookeeper="long", on="full")
+def test_a_password_is_not_printed_and_lies_in_a_private_backup(cluster, tmp_path):
+    hunted = Secrets(cluster, {"the next password": (new := secrets.token_hex(8))})
     (tmp_path / "password").write_text(f"{new}\n")
     other = {"password_file": str(tmp_path / "password")}
     changed = inventory_with(cluster, tmp_path, sinks__warehouse=other)
-    left = tmp_path / "left"
-    monkeypatch.setattr(aftermath, "FAILURES", left)
-    aftermath.keep(cluster, request.node, "what a failed test leaves")
     plan, dry = fab(changed, "plan"), would_deploy(changed)
     assert plan.code == 2, "another password is nothing to deploy"
+    (left := tmp_path / "left").mkdir()
     (left / "printed").write_text(plan.text + dry)
-    assert hunted.in_files(left) == {"what was planted"}
+    assert hunted.in_files(left) == set()
 
     file = tmp_path / "backup.tar.gz"
     assert fab(cluster.path, "backup", f"--to={file}").code == 0

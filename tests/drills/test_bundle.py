@@ -1,4 +1,4 @@
-"""A site without a network, on a lab of its own: the commands of docs/start/offline.md."""
+"""A site without a network: the commands of docs/start/offline.md."""
 
 import re
 import shlex
@@ -11,7 +11,7 @@ from standfastctl.archives.stamp import CACHE
 from standfastctl.drills.outside import outside
 from tests.unit.wheel_base import ROOT
 
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.lab("none", zookeeper="long")
 PAGE = (ROOT / "docs/start/offline.md").read_text()
 _, FIRST, UPDATE = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 # No program of Standfast's on the hosts has it.

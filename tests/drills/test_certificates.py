@@ -1,16 +1,20 @@
-"""Certificates are made anew under a stream, and on the day after all of them have ended."""
+"""Certificates are renewed, and a lost authority is replaced, under load."""
 
 from __future__ import annotations
 
+import json
+import shutil
+
 import pytest
 
+from standfast import clients
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.fab import fab
 from standfastctl.drills.hosts import Unit
-from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
-from tests.lab.conftest import Figure
+from tests.drills.common import LITTLE, PAUSE, flowing, servers, went_well
+from tests.lab.common import Figure
 
-pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def only_kraft_restarted(cluster: Cluster, before: dict[str, dict[str, Unit]]) -> None:
@@ -32,3 +36,21 @@ def test_all_certificates_are_renewed_under_a_stream(cluster: Cluster, figure: F
         )
     only_kraft_restarted(cluster, before)
     went_well(fab(cluster.path, "certs"))  # the consumers show theirs as well
+
+
+def test_a_lost_authority_is_replaced_under_load(cluster, tmp_path, monkeypatch):
+    folder, before = cluster.security.authority, servers(cluster)
+    monkeypatch.setenv(
+        clients.IDENTITY, str(shutil.copytree(folder / "operator", tmp_path / "old"))
+    )
+    with flowing(cluster, "lost", LITTLE):
+        shutil.rmtree(folder)
+        said = fab(cluster.path, "status", "--json").text
+        assert json.loads(said[said.index("{") :])["next"].startswith("copy the cluster's")
+        assert not folder.exists()
+        went_well(fab(cluster.path, "authority", "--lost"))
+    monkeypatch.setenv(clients.IDENTITY, str(folder / "operator"))
+    with flowing(cluster, "retire", LITTLE):
+        went_well(fab(cluster.path, "authority", "--retire"))
+    only_kraft_restarted(cluster, before)
+    went_well(fab(cluster.path, "certs"))

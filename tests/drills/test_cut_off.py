@@ -16,9 +16,9 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import Overdue, now, wait_until
 from standfastctl.tasks.audit.audit import command
 from tests.drills.own_topic import topic
-from tests.lab.conftest import Figure
+from tests.lab.common import Figure
 
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def outgoing(*ports: int) -> str:

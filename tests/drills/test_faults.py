@@ -23,7 +23,7 @@ from standfastctl.drills.hosts import unit
 from standfastctl.drills.result import Fault, Result
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import NotYet, Overdue, now, wait_until
-from tests.lab.conftest import Figure, everywhere
+from tests.lab.common import Figure, everywhere
 from tests.lab.limits import starts_cheaper
 
 # Seconds. The targets for a pause of acknowledgements, and of a sink at its collector's death.
@@ -32,13 +32,11 @@ BROKER, CONSUMER = 2.0, 3.0
 SLOW = 180.0  # seconds that whatever comes back may take on a slow machine
 RATE = 100.0  # records a second
 
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 @pytest.fixture(scope="module")
-def stream(
-    cluster: Cluster, deployed: object, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Stream]:
+def stream(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stream]:
     folder = connect.ROOT / "build" / "drills" / time.strftime("test-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name="test", rate=RATE) as running:
         with suppress(Overdue):  # on a busy machine it waits for its turn: then as it is

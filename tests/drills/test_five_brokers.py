@@ -1,7 +1,6 @@
-"""Five brokers, three copies of each record, five voters: the power of any two machines is cut.
+"""Any two of five brokers lose power.
 
-On a lab of its own: `make five`. The tests go on from each other, in the order of this file, under
-one load. lab-kraft-five.yml is the same on KRaft.
+The tests go on from each other, in the order of this file, under one load.
 """
 
 from __future__ import annotations
@@ -18,22 +17,19 @@ from standfastctl.drills.judge import ladder
 from standfastctl.drills.plan import Planned
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
-from tests.drills.conftest import loaded, nothing_is_lost, said
-from tests.lab.conftest import Figure
-from tests.lab.test_status import until
+from tests.drills.common import loaded, nothing_is_lost, said
+from tests.lab.common import Figure, until
 
 BROKERS = 5
 PAIRS = list(combinations(range(BROKERS), 2))
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="five")
 
 
 @pytest.fixture(scope="module")
 def ground(
-    cluster: Cluster, lab: Lab, deployed: object, tmp_path_factory: pytest.TempPathFactory
+    cluster: Cluster, lab: Lab, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Ground]:
     """As the others', and the cluster is asked how it is while two machines are dead."""
-    if len(cluster.hosts) != BROKERS:
-        pytest.skip("needs INVENTORY=inventory/lab-five.yml, or lab-kraft-five.yml")
 
     def asked(entry: Entry) -> None:
         said(entry)

@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 
 from standfastctl.drills.outside import outside
-from tests.drills.conftest import anew
+from tests.lab.states import anew
 from tests.unit.wheel_base import ROOT, copy_checkout
 
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 PAGE = (ROOT / "docs/start/getting-started.md").read_text()
 INSTALL, INIT, *STEPS = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 INHERITED = re.compile(r"(?i)PIP_.*|SSL_CERT_.*|.*_CA_BUNDLE|.*_PROXY|STANDFAST_MAVEN_.*|LANG")
@@ -97,7 +97,7 @@ def test_a_git_url_installs_the_same_files(user):
     assert "inventory/production.yml" in user.run(script, online=True)
 
 
-def test_the_package_finds_nothing_to_do_after_a_deploy_from_the_checkout(user, cluster, deployed):
+def test_the_package_finds_nothing_to_do_after_a_deploy_from_the_checkout(user, cluster):
     command = [user.home / ".local/bin/standfastctl", "--inventory", cluster.path, "plan"]
     done = subprocess.run(command, cwd="/", capture_output=True, text=True, timeout=600)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -105,7 +105,7 @@ def test_the_package_finds_nothing_to_do_after_a_deploy_from_the_checkout(user, 
 
 @pytest.fixture
 def bare(user, cluster, lab):
-    """New hosts with Python, which the user reaches by ~/.ssh/config. Afterwards they are bare."""
+    """New hosts with Python, which the user reaches by ~/.ssh/config."""
     anew(cluster, cluster.path, bare=list(cluster.databases))
     ssh = user.home / ".ssh"
     ssh.mkdir(0o700)
@@ -117,7 +117,6 @@ def bare(user, cluster, lab):
     user.give(ssh)
     yield
     user.hang_up()
-    anew(cluster, cluster.path)
 
 
 def test_the_getting_started_page_works(user, cluster, bare):

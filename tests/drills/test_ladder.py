@@ -1,14 +1,13 @@
-"""Each rung of the ladder once, under one load: what `make drills` does two hundred times.
+"""The ladder: each rung once, under one load.
 
-The tests go on from each other, in the order of this file. `make test` runs them on a lab of
-each mode.
+The tests go on from each other, in the order of this file.
 """
 
 from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 
@@ -35,10 +34,9 @@ from standfastctl.drills.spool.remote import producer_of
 from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import loaded, nothing_is_lost, said
+from tests.drills.common import loaded, nothing_is_lost, said
 from tests.drills.own_topic import judged, lost, send, topic
-from tests.lab.conftest import Figure, inventory_with
-from tests.lab.test_status import until
+from tests.lab.common import Figure, inventory_with, until
 
 NEVER = str(2**63 - 1)
 DEAD = 5.0  # seconds in which `fab status` answers, whoever is dead: the target
@@ -47,19 +45,15 @@ STATES = {
     "machine": ("degraded", ""),
     "second machine": ("last stand", "takes all writes alone"),
 }
-kraft = pytest.mark.metadata("kraft")
-
-
-def once(test: Callable[..., None]) -> Callable[..., None]:
-    """Mark a test that `make test` runs with ZooKeeper, and leaves to the drills with KRaft."""
-    return test if connect.cluster().metadata == "zookeeper" else pytest.mark.drill(test)
+kraft = pytest.mark.lab("deployed", kraft="lab")
+once = pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="lab", kraft="lab")
 
 
 @pytest.fixture(scope="module")
 def ground(
     cluster: Cluster,
     lab: Lab,
-    deployed: object,
     figure: Figure,
     tmp_path_factory: pytest.TempPathFactory,
 ) -> Iterator[Ground]:
@@ -134,14 +128,14 @@ def test_one_machine_dies_and_a_second_and_the_power_of_the_lone_survivor(ground
 def test_after_a_power_cut_the_emptied_replica_that_kafka_would_elect_does_not_lead(
     ground: Ground,
 ) -> None:
-    """It is the last in every ISR, and starts first. test_controls.py takes its gate away."""
+    """It is the last in every ISR, and starts first."""
     kind = "power cut on all with one replica emptied"
     faults.strike(ground, Planned(kind, tuple(ground.cluster.hosts)[:1], aim=LAST))
     (host,) = ground.entries[-2].targets
     assert "last one in sync" in hosts.journal(ground.cluster, host, "kafka", ground.entries[-2].at)
 
 
-@kraft
+@pytest.mark.lab("deployed", kraft="long")
 def test_after_a_power_cut_two_hosts_take_writes_while_the_last_in_sync_stays_dead(
     ground: Ground,
 ) -> None:
@@ -149,8 +143,7 @@ def test_after_a_power_cut_two_hosts_take_writes_while_the_last_in_sync_stays_de
     faults.strike(ground, Planned(kind, tuple(ground.cluster.hosts)[:1], aim=LAST))
 
 
-@kraft
-@pytest.mark.drill
+@pytest.mark.lab("deployed", kraft="long")
 def test_a_wholly_emptied_disk_waits_for_an_operator_and_status_says_what_to_do(
     ground: Ground,
 ) -> None:
@@ -167,7 +160,7 @@ def test_a_wholly_emptied_disk_waits_for_an_operator_and_status_says_what_to_do(
     Operator(cluster, ground.lab, (), print).restore()
 
 
-@pytest.mark.drill
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 def test_two_machines_die_at_once(ground: Ground) -> None:
     faults.strike(ground, Planned("silent deaths at once", tuple(ground.cluster.hosts)[1:]))
     ground.stream.whole()  # Kafka lets the preferred replicas lead again by itself
@@ -233,12 +226,10 @@ def test_the_power_is_cut_on_all_with_damaged_copies_and_a_change_that_was_not_r
     assert deploy(cluster.path).code == 0
 
 
-@once
+@pytest.mark.lab("deployed", zookeeper="lab", on="full")
 def test_what_was_spooled_with_all_hosts_down_is_in_every_sink_and_the_control_lost_records(
-    last_step: LastStep | None,
+    last_step: LastStep,
 ) -> None:
-    if not last_step:
-        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
     outcome = last_step.outcome()
     print(f"{outcome.spooled}; the control lost {judge.lost(outcome.control)}")
     assert outcome.problems() == []

@@ -24,16 +24,16 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.recovery.modes import MODES
-from tests.lab.conftest import Figure
+from tests.lab.common import Figure
 
 FIRST = 30.0  # seconds from the command to the first acknowledgement: the target
 WATCHED = 5.0  # seconds more: its start is tried again and again
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="release")
 
 
 @pytest.fixture(scope="module")
 def stream(
-    cluster: Cluster, lab: Lab, deployed: object, tmp_path_factory: pytest.TempPathFactory
+    cluster: Cluster, lab: Lab, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Stream]:
     """A load; afterwards the lab is whole, whatever a test left."""
     folder = tmp_path_factory.mktemp("last-stand")
@@ -179,13 +179,9 @@ def test_the_others_come_back_one_at_a_time_and_the_last_ends_it(
     assert "the last stand is over" in done.text
     refused(rejoin(cluster, dead[0]), "no last stand is under way")
     assert narrowed(cluster) == {}
-
-
-def test_prometheus_has_fired_its_rules(cluster: Cluster, stream: Stream) -> None:
-    if not cluster.monitors:
-        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
-    since = min(min(times) for times in stream.history.at.values()) / 1000
-    assert monitor.fired(cluster, since).keys() >= {"ensemble", "last-stand"}
+    if cluster.monitors:
+        since = min(min(times) for times in stream.history.at.values()) / 1000
+        assert monitor.fired(cluster, since).keys() >= {"ensemble", "last-stand"}
 
 
 def test_nothing_is_lost_and_all_copies_are_equal(cluster: Cluster, stream: Stream) -> None:

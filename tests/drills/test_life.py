@@ -1,4 +1,4 @@
-"""One cluster from a release on ZooKeeper to Kafka 4, under a single load. It leaves bare hosts.
+"""One cluster from a release on ZooKeeper to Kafka 4, under a single load.
 
 The release's feed and a Java application start once, and change nothing. SEED picks the victims.
 """
@@ -24,16 +24,16 @@ from standfastctl.drills.seen import Seen
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import anew
+from tests.drills.common import MUCH, flowing, staged
+from tests.drills.migrations import destroy, lean_tree, on_kafka4, run, without_backups
 from tests.drills.programs import Programs, kafka_4
 from tests.drills.releases import checkout, deploy_with
-from tests.drills.test_migration import destroy, lean_tree, on_kafka4, run, without_backups
-from tests.drills.test_roll import MUCH, flowing, staged
-from tests.lab.conftest import inventory_with
+from tests.lab.common import inventory_with
+from tests.lab.states import anew
 
 SEED = int(os.environ.get("SEED", "1"))
 RELEASE, RECORDS, JAVA_RATE = "64134f1", 1_000_000, 100
-pytestmark = [pytest.mark.metadata("zookeeper"), pytest.mark.drill, pytest.mark.timeout(4 * 3600)]
+pytestmark = [pytest.mark.lab("own", zookeeper="release"), pytest.mark.timeout(4 * 3600)]
 
 
 @dataclass
@@ -119,7 +119,6 @@ def born(cluster, tmp_path, monkeypatch):
     become_operator(load(inventory))
     yield root, load(inventory)
     without_backups(cluster, tmp_path)
-    anew(cluster, cluster.path)
 
 
 def test_a_life_loses_no_record(born, tmp_path, figure):

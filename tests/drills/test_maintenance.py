@@ -1,4 +1,4 @@
-"""Every machine is rebooted and patched under a load, and what piles up is removed."""
+"""Every machine is rebooted and patched under load."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.drills.fab import Running, fab
-from tests.drills.test_roll import LITTLE, PAUSE, flowing, servers, went_well
-from tests.lab.conftest import Figure, everywhere
+from tests.drills.common import LITTLE, PAUSE, flowing, servers, went_well
+from tests.lab.common import Figure, everywhere
 
 LONGEST = 1500.0  # seconds for all machines
 # dpkg takes the Java that is installed for an older one: apt then really replaces its files.
@@ -24,7 +24,7 @@ CUT = sh(
     "rm netbase_*.deb",
     "truncate -s 0 /etc/rpc.dpkg-new",
 )
-pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def boots(cluster: Cluster) -> dict[str, str]:

@@ -1,9 +1,8 @@
-"""A cluster moves from ZooKeeper to Kafka 4 under a load. Each test leaves bare hosts."""
+"""From ZooKeeper to KRaft and back under load, with faults in each stage."""
 
 from __future__ import annotations
 
 import shlex
-import shutil
 import time
 from pathlib import Path
 
@@ -20,53 +19,30 @@ from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab, roll
 from standfastctl.drills.faults import blackouts, older
 from standfastctl.drills.ground import Entry, Ground
-from standfastctl.drills.outside import outside
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.way_back import Operator
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
-from tests.drills.conftest import anew
-from tests.drills.test_roll import LITTLE, MUCH, flowing, staged, went_well
-from tests.lab.conftest import inventory_with
+from tests.drills.common import LITTLE, LONGEST, MUCH, flowing, staged, went_well
+from tests.drills.migrations import destroy, lean_tree, on_kafka4, run, without_backups
+from tests.lab.common import inventory_with
+from tests.lab.states import anew
 
-LONGEST, PAUSE = 1800.0, 3.0  # seconds for one command on a busy machine; the target
+PAUSE = 3.0  # seconds: the target
 WAIT = 60  # seconds for a process to be healthy, where a dead host keeps it from that
-pytestmark = [
-    pytest.mark.metadata("zookeeper"),
-    pytest.mark.drill,
-    pytest.mark.timeout(4 * LONGEST),
-]
-
-
-def lean_tree(inventory: Path, tmp_path: Path) -> dict:
-    """Hosts and witnesses with one collector: two cores carry no more beside 13 Java servers."""
-    tree = yaml.safe_load(inventory.read_text())
-    for key in ("databases", "monitors", "producers"):
-        tree.pop(key, None)
-    tree["sinks"] = {"local": tree["sinks"]["local"]}
-    tree["consumers"] = {"collector": tree["consumers"]["collector"]}
-    (secret := tmp_path / "password").write_text("correct-horse")
-    tree["applications"] = {"old": {"reads": ["trades"], "password_file": str(secret)}}
-    return tree
-
-
-def without_backups(cluster, tmp_path: Path) -> None:
-    for backup in connect.ROOT.glob(f"backup-{cluster.name}-*.tar.gz"):
-        shutil.move(backup, tmp_path)
+pytestmark = [pytest.mark.lab("own", zookeeper="long"), pytest.mark.timeout(4 * LONGEST)]
 
 
 @pytest.fixture
 def lean(request, cluster, tmp_path):
     tree = lean_tree(cluster.path, tmp_path)
     if not getattr(request, "param", True):
-        del tree["witnesses"]
+        tree.pop("witnesses", None)
     (inventory := tmp_path / "lean.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
     anew(cluster, inventory, bare=[])
     staged(inventory)
     yield load(inventory)
     without_backups(cluster, tmp_path)
-    anew(cluster, cluster.path)
 
 
 @pytest.fixture
@@ -74,32 +50,6 @@ def both(lean, tmp_path):
     """Its inventory, asking for the migration."""
     (folder := tmp_path / "both").mkdir()
     return inventory_with(lean, folder, metadata="kraft")
-
-
-def on_kafka4(both: Path, **controller: str) -> Path:
-    tree = yaml.safe_load(both.read_text())
-    del tree["zookeeper"], tree["ports"]
-    tree["kafka"]["archive"] = "build/dist/kafka-4.4.0.tar"
-    copy = both.with_name("kafka4.yml")
-    copy.write_text(yaml.safe_dump(tree | {"controller": controller}, sort_keys=False))
-    return copy
-
-
-def run(inventory: Path, *words: str) -> str:
-    done = went_well(fab(inventory, *words, seconds=LONGEST))
-    print(done.text, flush=True)
-    return done.text
-
-
-def destroy(cluster, stream: Stream, names: list[str]) -> None:
-    """Writes go on without these hosts, and the advice of `status` replaces them."""
-    lab = Lab.load(cluster.path)
-    with outside():
-        lab.kill(*names)
-    stream.flows()
-    operator = Operator(cluster, lab, names, print)
-    operator.restore()
-    assert operator.steps[-1] == f"standfastctl replace {','.join(names)}"
 
 
 def test_there_back_there_again_and_on_to_kafka_4(lean, both, figure):

@@ -15,11 +15,17 @@ from standfastctl.drills.judge.log import in_log
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, NotYet, now, wait_until
-from tests.drills.conftest import nothing_is_lost
+from tests.drills.common import nothing_is_lost
 from tests.drills.own_topic import topic, whole
 
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 RUNNING = older.AGES["snapshot of a running host"]
+RELEASE = {
+    "snapshot of a running host, booted first": pytest.mark.lab(
+        "deployed", zookeeper="long", kraft="release"
+    )
+}
+KINDS = [pytest.param(kind, marks=RELEASE.get(kind, ())) for kind in older.KINDS]
 NO_STAMPS = {"host/on_disk/stamp.py": "def parsed(texts): return {}"}
 NO_SALVAGE = {"host/gate/discards.py": "def keep(*_): pass"}
 
@@ -79,7 +85,7 @@ def reverted(it, names, age=RUNNING, first=True):
     older.revert(it, names, age, first, Entry("older", "data", list(names)))
 
 
-@pytest.mark.parametrize("kind", older.KINDS)
+@pytest.mark.parametrize("kind", KINDS)
 def test_an_older_disk_never_leads_and_the_cluster_heals_by_itself(ground, kind):
     host, began = next(iter(ground.cluster.hosts)), now()
     strike(ground, Planned(kind, (host,)))
@@ -140,10 +146,9 @@ def test_if_every_disk_is_older_status_says_so_and_an_operator_decides(cluster, 
         it.flows()
 
 
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="three")
 def test_a_majority_of_older_voters_is_found_out_by_the_intact_host(cluster, lab, tmp_path):
     *pair, intact = cluster.hosts
-    if cluster.witnesses:
-        pytest.skip("needs three voters: INVENTORY=inventory/lab-three.yml, or lab-kraft-three.yml")
     with own_load(cluster, lab, tmp_path) as it:
         reverted(it, pair)
         status(it, rf"{intact}: its leader lacks .*{intact}: the quorum has gone back")

@@ -25,20 +25,26 @@ from standfastctl.drills.outside import outside
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.foreign import NOT_FOUND, PREFIX
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import anew, loaded, nothing_is_lost
-from tests.drills.test_replace import LONGEST, replaced
-from tests.drills.test_roll import RESTARTS, servers, staged, went_well
-from tests.lab.conftest import Figure, inventory_with
+from tests.drills.common import (
+    LONGEST,
+    RESTARTS,
+    loaded,
+    nothing_is_lost,
+    replaced,
+    servers,
+    staged,
+    went_well,
+)
+from tests.lab.common import Figure, inventory_with
+from tests.lab.states import anew
 
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.lab("own", zookeeper="long")
 OTHER, PRODUCER, DEBIAN = "kafka2", "app1", "kafka3"
 
 
 @pytest.fixture(scope="module")
-def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """The lab's three hosts and its producer, new; OTHER and PRODUCER have no apt. Afterwards the
-    lab's own hosts are bare.
-    """
+def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
+    """The lab's three hosts and its producer, new; OTHER and PRODUCER have no apt."""
     tree = yaml.safe_load(cluster.path.read_text())
     del tree["witnesses"], tree["databases"], tree["monitors"]
     del tree["sinks"]["warehouse"], tree["consumers"]["archive"]
@@ -46,11 +52,8 @@ def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Itera
     inventory.write_text(yaml.safe_dump({**tree, "foreign": [OTHER, PRODUCER]}, sort_keys=False))
     with outside():  # a deploy would download these wheels, but the lab has no way out
         host_archive("3.12", platform.machine())
-    try:
-        anew(cluster, inventory, bare=[OTHER])
-        yield load(inventory)
-    finally:
-        anew(cluster, cluster.path)
+    anew(cluster, inventory, bare=[OTHER])
+    return load(inventory)
 
 
 def without_apt(cluster: Cluster) -> list[str]:

@@ -1,9 +1,4 @@
-"""A fourth broker joins three under load, and goes again: no record is lost, no byte moved in vain.
-
-INVENTORY=inventory/lab-four.yml make test-long ONLY=test_reassign
-
-lab-kraft-four.yml is the same on KRaft.
-"""
+"""A fourth broker joins three under load, and goes again."""
 
 from __future__ import annotations
 
@@ -20,28 +15,25 @@ from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
-from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
 from standfastctl.drills import deploys
 from standfastctl.drills.fab import Running, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.stream import Stream
 from standfastctl.queries import ask
-from tests.drills.conftest import nothing_is_lost
+from tests.drills.common import no_limit_is_left, nothing_is_lost, replicas
 from tests.drills.own_topic import fill
-from tests.lab.conftest import Figure
+from tests.lab.common import Figure
 
 NEW = "kafka4"
 RATE = 200.0  # records a second
 BALLAST = 60_000_000  # bytes to move, beside the stream's
 PAUSE = 2.0  # seconds: the target
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("bare", zookeeper="long", kraft="long", on="four")
 
 
 @pytest.fixture
 def three(cluster: Cluster, tmp_path: Path) -> Path:
     """The lab's inventory without its fourth broker, deployed."""
-    if NEW not in cluster.hosts:
-        pytest.skip("needs INVENTORY=inventory/lab-four.yml, or lab-kraft-four.yml")
     tree = yaml.safe_load(cluster.path.read_text())
     del tree["hosts"][NEW]
     path = tmp_path / "three.yml"
@@ -51,22 +43,8 @@ def three(cluster: Cluster, tmp_path: Path) -> Path:
     return path
 
 
-def replicas(cluster: Cluster) -> dict[tuple[str, int], tuple[int, ...]]:
-    found = snapshot.topics(ask.topics(cluster))
-    assert not found.complaint
-    return {(n, i): p.replicas for n, t in found.topics.items() for i, p in enumerate(t.partitions)}
-
-
 def bytes_of(cluster: Cluster, host: str) -> Mapping[tuple[str, int], int]:
     return reassignments.disk(f"{cluster.hosts[host].address}:{cluster.ports.kafka}").copies
-
-
-def no_limit_is_left(cluster: Cluster) -> None:
-    assert limited_topics(snapshot.topics(ask.topics(cluster))) == {}
-    brokers = {
-        n: snapshot.overrides(ask.overrides(cluster, h.broker_id)) for n, h in cluster.hosts.items()
-    }
-    assert limited_brokers(brokers) == {}
 
 
 def test_a_fourth_broker_joins_and_goes(

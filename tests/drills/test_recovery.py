@@ -1,9 +1,6 @@
-"""Machines are destroyed under a load, and the advice of `fab status` alone brings all back.
+"""Machines are destroyed under load, and the advice of `status` alone brings all back."""
 
-This file sorts before test_roll.py, which leaves another inventory staged: a replacement verifies.
-"""
-
-import os
+import random
 import time
 
 import pytest
@@ -18,14 +15,15 @@ from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.drills.way_back import Operator, blows
 from tests.drills.own_topic import fill, topic
+from tests.progress import seed
 
-SEED = int(os.environ.get("SEED", "1"))
-STATES = 20
+STATES, TAKEN = 20, 3  # the commit's code, or SEED, chooses those that a run takes
 UNANSWERED = 100  # records of a partition that a sink may hold beyond the last acknowledgement
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 @pytest.fixture
-def it(cluster, lab, deployed, tmp_path):
+def it(cluster, lab, tmp_path):
     """The lab under a load."""
     with Stream(cluster, tmp_path, rate=100, name="way-back") as stream:
         stream.thin()
@@ -59,11 +57,9 @@ def test_two_hosts_are_destroyed(it, figure):
     nothing_is_missing_or_twice(it.stream)
 
 
-@pytest.mark.drill
-@pytest.mark.parametrize("number", range(STATES))
+@pytest.mark.parametrize("number", range(TAKEN))
 def test_a_state_from_the_seed(number, it, tmp_path):
-    states = blows(it.cluster, SEED, STATES)
-    blow = states[number % len(states)]
+    blow = random.Random(seed()).sample(blows(it.cluster, 1, STATES), TAKEN)[number]
     print(blow)
     it.cut(*blow.off, *blow.destroyed)
     if not set(it.cluster.hosts) <= set(blow.destroyed):
@@ -77,7 +73,6 @@ def test_a_state_from_the_seed(number, it, tmp_path):
         nothing_is_missing_or_twice(stream)
 
 
-@pytest.mark.drill
 def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
     survivor, *dead = it.cluster.voters
     it.kill(*dead)
@@ -92,7 +87,7 @@ def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
     nothing_is_missing_or_twice(it.stream)
 
 
-@pytest.mark.drill
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
 def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_path):
     stale, *destroyed = it.cluster.hosts
     # Earlier drills leave dead letters, which fail an audit of the whole log.
@@ -107,7 +102,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         said = " ".join(advised(it, *destroyed).statements)
     assert "only destroyed disks were in sync for" in said
     assert f"every replica of {name} 0 was destroyed" in said
-    # The log gives the lost offsets out again. Use them all up, or the next drill would meet them.
+    # The log gives the lost offsets out again. Use them all up.
     it.stream.refresh()
     old = it.stream.history.ends()
     with Stream(it.cluster, tmp_path / "anew", rate=500, name="anew") as stream:
@@ -135,8 +130,7 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
     assert all(sink.verdict.good for sink in refilled.sinks.values())
 
 
-@pytest.mark.drill
-@pytest.mark.metadata("kraft")
+@pytest.mark.lab("deployed", kraft="long")
 def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
     """A broker's, and on another machine a controller's, with the gates' copies of their ids."""
     broker, *_, voter = it.cluster.voters
@@ -147,7 +141,6 @@ def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
     nothing_is_missing_or_twice(it.stream)
 
 
-@pytest.mark.drill
 @pytest.mark.parametrize("kept", [0, 1])
 def test_the_voters_lose_their_data(kept, it):
     """All of them, or all but the last."""

@@ -7,30 +7,24 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.drills.fab import fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.stream import Stream
-from tests.drills.conftest import anew, nothing_is_lost
-from tests.drills.test_reassign import no_limit_is_left, replicas
-from tests.drills.test_roll import went_well
-from tests.lab.test_status import until
+from tests.drills.common import no_limit_is_left, nothing_is_lost, replicas, staged, went_well
+from tests.lab.common import until
+from tests.lab.states import anew
 
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="five")
 DEAD = ("kafka4", "kafka5")
 
 
 @pytest.fixture
 def inventory(cluster, tmp_path):
-    """The lab, deployed with no vote on the last two hosts. Afterwards the hosts are bare."""
-    if "kafka5" not in cluster.hosts:
-        pytest.skip("needs INVENTORY=inventory/lab-five.yml, or lab-kraft-five.yml")
+    """The lab, deployed with no vote on the last two hosts."""
     tree, path = yaml.safe_load(cluster.path.read_text()), tmp_path / "five.yml"
     for name in DEAD:
         tree["hosts"][name] = {key: tree["hosts"][name][key] for key in ("address", "broker_id")}
     path.write_text(yaml.safe_dump(tree, sort_keys=False))
-    anew(cluster, path)
-    try:
-        went_well(fab(path, "deploy", "--yes"))
-        yield path
-    finally:
-        anew(cluster, cluster.path)
+    anew(cluster, path, bare=[])
+    staged(path)
+    return path
 
 
 def forget(inventory, host):

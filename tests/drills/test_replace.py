@@ -11,29 +11,16 @@ import pytest
 
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.snapshot import overrides, topics
-from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
-from standfastctl.cluster.replace.known_hosts import fingerprint
 from standfastctl.drills.fab import Done, Running, but_for_letters, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.outside import outside
 from standfastctl.drills.power import boot
 from standfastctl.lab.machine import Lab
-from standfastctl.queries import ask
-from tests.lab.conftest import Figure, inventory_with
+from tests.drills.common import LONGEST, no_limit_is_left, replaced
+from tests.lab.common import Figure, inventory_with
 
-pytestmark = pytest.mark.drill
-LONGEST = 1800.0  # seconds for a replacement, on a machine with much else to do
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 KILLS = 10  # of the command, and as many of the machine
-
-
-def replaced(it: Ground, lab: Lab, name: str) -> list[str]:
-    """Put a bare machine in a host's place; returns the words that replace it."""
-    with outside():
-        lab.replace(name)
-    it.flows()  # the others have taken over: while they elect, the command is refused
-    key = Path(lab.plan.folder, "hostkeys", f"{name}.pub").read_text()
-    return ["replace", name, "--off", f"--key={fingerprint(key)}"]
 
 
 @pytest.fixture
@@ -45,16 +32,7 @@ def whole(ground: Ground) -> Iterator[Ground]:
     stream.healthy()
     assert stream.stop(), "the feed did not have everything acknowledged"
     assert stream.result().problems() == []
-    assert limited_topics(topics(ask.topics(ground.cluster))) == {}
-    assert (
-        limited_brokers(
-            {
-                n: overrides(ask.overrides(ground.cluster, h.broker_id))
-                for n, h in ground.cluster.hosts.items()
-            }
-        )
-        == {}
-    )
+    no_limit_is_left(ground.cluster)
 
 
 def went_well(done: Done) -> Done:

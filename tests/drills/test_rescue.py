@@ -20,7 +20,7 @@ from standfastctl.drills.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import send, topic, whole
 
-pytestmark = [pytest.mark.usefixtures("deployed"), pytest.mark.drill]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def commit(cluster, group, name, offset):

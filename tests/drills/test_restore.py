@@ -13,14 +13,15 @@ from standfastctl import connect
 from standfastctl.cluster.files.layout import METADATA, SNAPSHOTS, TRANSACTIONS
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
-from standfastctl.drills.fab import Done, Running, fab
+from standfastctl.drills.fab import Running, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge.log import in_log
 from standfastctl.drills.wait import LONG, wait_until
+from tests.drills.common import went_well
 from tests.drills.own_topic import send, topic
-from tests.lab.conftest import Figure, everywhere
+from tests.lab.common import Figure, everywhere
 
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 DATA = {"zookeeper": f"{SNAPSHOTS} {TRANSACTIONS}", "kraft": METADATA}
 # When a restore has read the disks, and when it has begun to write to the voters.
 STAGES = {
@@ -46,11 +47,7 @@ def destroy(cluster: Cluster) -> None:
     everywhere(cluster.there(cluster.voters), lambda name: connect.run(cluster, name, command, 60))
 
 
-def went_well(done: Done) -> Done:
-    assert done.code == 0, done.text
-    return done
-
-
+@pytest.mark.lab("deployed", zookeeper="long", kraft="release")
 def test_what_came_after_the_backup_is_there_as_well(
     whole: Ground, cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:

@@ -1,16 +1,8 @@
-"""The roll on real hosts, under load: no record lost, a bad change stopped at one host, and what
-dies meanwhile made good.
-
-It is the last file of all: what it leaves live is rolled back by the next run that needs to.
-Those marked `drill` take longer, and run with `make drills`.
-"""
+"""Good and bad changes are rolled under load, and a roll is interrupted."""
 
 from __future__ import annotations
 
 import re
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -21,17 +13,15 @@ from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.drills import hosts
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Done, Running, roll
-from standfastctl.drills.hosts import Unit, unit
+from standfastctl.drills.hosts import unit
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.dynamic import elect_preferred
-from tests.lab.conftest import Figure, inventory_with, made_live, of_voters, processes
-from tests.lab.test_deploy import links
+from tests.drills.common import LITTLE, RESTARTS, flowing, servers, staged, went_well
+from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 
-PAUSE, WHOLE = 2.0, 90.0  # targets, in seconds
-LITTLE, MUCH = 200.0, 500.0  # records a second
-RESTARTS = {"queued.max.requests": "600"}  # Kafka reads it at its start
+WHOLE = 90.0  # seconds: the target
 # A class that is not there: the broker ends while it starts.
 NO_BROKER_STARTS = {"metric.reporters": "org.example.Missing"}
 # It starts, and hardly anybody can connect to it.
@@ -41,44 +31,7 @@ STAGED_GOES_LIVE = (  # without a roll
     "systemctl daemon-reload && systemctl restart --no-block kafka'"
 )
 
-pytestmark = pytest.mark.usefixtures("deployed")
-
-
-@contextmanager
-def flowing(
-    cluster: Cluster, name: str, rate: float, thin: bool = False, **more
-) -> Iterator[Stream]:
-    """A stream while the block runs; at its end every record is looked for."""
-    folder = connect.ROOT / "build" / "drills" / time.strftime(f"{name}-%Y%m%d-%H%M%S")
-    with Stream(cluster, folder, name=name, rate=rate, **more) as stream:
-        if thin:
-            stream.thin()
-        stream.start()
-        stream.healthy()
-        yield stream
-        stream.healthy()
-        assert stream.stop(), "the feed did not have everything acknowledged"
-        result = stream.result()
-        assert result.problems() == []
-        assert result.acknowledged > 10 * rate
-
-
-def staged(inventory: Path) -> None:
-    """Deploy, and see that nothing was restarted by it."""
-    done = deploy(inventory)
-    assert done.code == 0, done.last_words
-
-
-def went_well(done: Done) -> Done:
-    assert done.code == 0, done.text
-    assert "Traceback" not in done.text, done.text
-    return done
-
-
-@pytest.fixture
-def own(cluster: Cluster) -> None:
-    """The lab's own inventory is live when a test begins, whatever the one before it left."""
-    made_live(cluster)
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
 
 
 def _host(line: str) -> str:
@@ -136,26 +89,14 @@ def _put_back(cluster: Cluster, never: Path, service: str, figure: Figure) -> No
     figure(f"a change with which {service} does not start: stopped and put back", done.seconds)
 
 
-def servers(cluster: Cluster) -> dict[str, dict[str, Unit]]:
-    """The processes that hold data. A consumer may end by itself when its coordinator dies under
-    its return (Kafka fences it as if it were another), and be started again.
-    """
-    held = ("kafka.service", cluster.quorum.unit)
-    return {
-        host: {name: unit for name, unit in units.items() if name in held}
-        for host, units in processes(cluster).items()
-    }
-
-
 def live(found: dict[str, str | OSError], service: str) -> dict[str, list[str]]:
     """Where `current` and `good` of a service's sets point, on each host."""
     lines = {host: str(text).splitlines() for host, text in found.items()}
     return {h: [of for of in lines[h] if re.match(f"{service}/(current|good) ", of)] for h in lines}
 
 
-@pytest.mark.drill
 def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
-    cluster: Cluster, own: None, tmp_path: Path, figure: Figure
+    cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
     never = inventory_with(cluster, tmp_path, kafka__settings=NO_BROKER_STARTS)
     with flowing(cluster, "roll-never", LITTLE):
@@ -163,10 +104,9 @@ def test_a_change_with_which_no_broker_starts_is_stopped_at_the_first(
         _put_back(cluster, never, "kafka", figure)
 
 
-@pytest.mark.drill
-@pytest.mark.metadata("zookeeper")
+@pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 def test_a_roll_goes_on_though_brokers_and_its_controller_die(
-    cluster: Cluster, own: None, tmp_path: Path
+    cluster: Cluster, tmp_path: Path
 ) -> None:
     """Kafka's controller is killed while another broker restarts; then the roll itself; a second
     one that begins meanwhile is refused.
@@ -197,9 +137,8 @@ def test_a_roll_goes_on_though_brokers_and_its_controller_die(
     assert deploy(changed).changes == 0
 
 
-@pytest.mark.drill
 def test_what_kafka_takes_while_it_runs_is_applied_without_a_restart(
-    cluster: Cluster, tmp_path: Path, own: None
+    cluster: Cluster, tmp_path: Path
 ) -> None:
     before = processes(cluster)
     live = {"num.io.threads": "12", "log.cleaner.backoff.ms": "20000"}
@@ -226,10 +165,9 @@ def _without_followers(cluster: Cluster) -> dict[str, str]:
     return {"max.connections.per.ip.overrides": ",".join(f"{h.address}:0" for h in others)}
 
 
-@pytest.mark.drill
 @pytest.mark.parametrize("shut_out", ["all", "followers"])
 def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
-    cluster: Cluster, own: None, tmp_path: Path, figure: Figure, shut_out: str
+    cluster: Cluster, tmp_path: Path, figure: Figure, shut_out: str
 ) -> None:
     """On KRaft one that shuts out only its followers gets in sync, leads, and answers the roll."""
     first, *_ = cluster.hosts.values()
@@ -250,10 +188,9 @@ def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
     assert "nothing to roll" in went_well(roll(cluster.path)).text
 
 
-@pytest.mark.drill
-@pytest.mark.metadata("kraft")
+@pytest.mark.lab("deployed", kraft="long", spoils=True)
 def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_back(
-    cluster: Cluster, own: None, tmp_path: Path
+    cluster: Cluster, tmp_path: Path
 ) -> None:
     """The operator stops it, as the gate advises, and rolls without correcting the inventory."""
     first, *_ = cluster.hosts.values()
@@ -278,10 +215,7 @@ def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_ba
         staged(cluster.path)
 
 
-@pytest.mark.drill
-def test_ctrl_c_ends_a_roll_after_the_host_it_is_at(
-    cluster: Cluster, tmp_path: Path, own: None
-) -> None:
+def test_ctrl_c_ends_a_roll_after_the_host_it_is_at(cluster: Cluster, tmp_path: Path) -> None:
     changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
     staged(changed)
     with Running(changed, "roll", "--yes") as rolling:

@@ -9,7 +9,6 @@ import json
 import subprocess
 import sys
 import uuid
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -24,12 +23,11 @@ from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
 from standfastctl.lab import nat
 from standfastctl.lab.machine import Lab
-from tests.drills.conftest import anew, loaded, nothing_is_lost
-from tests.drills.test_replace import LONGEST, replaced
-from tests.drills.test_roll import staged, went_well
-from tests.lab.conftest import Figure, inventory_with
+from tests.drills.common import LONGEST, loaded, nothing_is_lost, replaced, staged, went_well
+from tests.lab.common import Figure, inventory_with
+from tests.lab.states import anew
 
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long")
 # Two hosts share a name; the third has an address, and another port than its listener.
 EXTERNAL = {
     "kafka1": "kafka.outside.test:19091",
@@ -66,8 +64,8 @@ print(json.dumps({"brokers": brokers, "read": len(read), "denied": denied}))
 
 
 @pytest.fixture(scope="module")
-def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """The lab's three hosts, deployed without a second network. Afterwards they are bare."""
+def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
+    """The lab's three hosts, deployed without a second network."""
     tree = yaml.safe_load(cluster.path.read_text())
     for key in ("witnesses", "databases", "monitors", "producers", "hardened"):
         tree.pop(key, None)
@@ -77,12 +75,9 @@ def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Itera
     tree["applications"] = {"partner": {"reads": ["visits"], "writes": ["visits"]}}
     inventory = tmp_path_factory.mktemp("inside") / "networks.yml"
     inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
-    try:
-        anew(cluster, inventory, bare=["kafka2"])
-        staged(inventory)
-        yield load(inventory)
-    finally:
-        anew(cluster, cluster.path)
+    anew(cluster, inventory, bare=["kafka2"])
+    staged(inventory)
+    return load(inventory)
 
 
 @pytest.fixture(scope="module")

@@ -1,23 +1,20 @@
-"""The commands from far away, alone and beside busy processes. One case: -k at-400ms-busy."""
+"""The commands over a slow link, alone and beside busy processes."""
 
 from __future__ import annotations
 
-import json
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.drills import deploys
+from standfastctl.drills.fab import fab
 from standfastctl.lab.machine import Lab
-from tests.lab.conftest import inventory_with, made_live
-from tests.lab.test_status import FAB, environment, fab, until
+from tests.drills.common import LONGEST, staged, went_well
+from tests.lab.common import inventory_with, status, until
 
-pytestmark = [pytest.mark.drill, pytest.mark.usefixtures("deployed")]
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 CASES = [(ms, busy) for ms in (0, 80, 200, 400) for busy in (0, 3)]
 
 
@@ -37,34 +34,19 @@ def far(request: pytest.FixtureRequest, cluster: Cluster, lab: Lab) -> Iterator[
         lab.delay(0)
 
 
-def succeeds(cluster: Cluster, *command: str, inventory: Path | None = None) -> str:
-    variables = environment(cluster) | {"INVENTORY": str(inventory or cluster.path)}
-    done = subprocess.run(
-        command, cwd=connect.ROOT, env=variables, capture_output=True, text=True, timeout=1800
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
 def test_status_says_full_every_time(far: None, cluster: Cluster) -> None:
-    answers = [json.loads(fab(cluster, "--json")[0].stdout) for _ in range(20)]
+    answers = [status(cluster)[0] for _ in range(20)]
     assert [one["causes"] for one in answers if one["state"] != "full"] == []
 
 
 def test_plan_and_verify_succeed(far: None, cluster: Cluster) -> None:
-    succeeds(cluster, FAB, "plan")
-    succeeds(cluster, sys.executable, "-m", "standfastctl.verify")
+    for command in ("plan", "verify"):
+        went_well(fab(cluster.path, command, seconds=LONGEST))
 
 
-def test_deploy_roll_and_reboot_succeed(
-    far: None, cluster: Cluster, lab: Lab, tmp_path: Path
-) -> None:
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
+def test_deploy_roll_and_reboot_succeed(far: None, cluster: Cluster, tmp_path: Path) -> None:
     changed = inventory_with(cluster, tmp_path, kafka__settings={"queued.max.requests": 501})
-    try:
-        done = deploys.deploy(changed)
-        assert not done.code, done.text
-        assert "restarting it" in succeeds(cluster, FAB, "roll", "--yes", inventory=changed)
-        succeeds(cluster, FAB, "reboot", next(iter(cluster.hosts)), "--yes", inventory=changed)
-    finally:
-        lab.delay(0)
-        made_live(cluster)
+    staged(changed)
+    assert "restarting it" in went_well(fab(changed, "roll", "--yes", seconds=LONGEST)).text
+    went_well(fab(changed, "reboot", next(iter(cluster.hosts)), "--yes", seconds=LONGEST))

@@ -17,7 +17,7 @@ from standfastctl.drills import hosts
 from standfastctl.drills.spool import judge
 from standfastctl.drills.spool.remote import Application, producer_of
 from standfastctl.drills.wait import LONG, wait_until
-from tests.drills.conftest import nothing_is_lost
+from tests.drills.common import nothing_is_lost
 
 KILLS, CUTS, SEED = (
     int(os.environ.get(name, usual)) for name, usual in (("KILLS", 200), ("CUTS", 20), ("SEED", 1))
@@ -31,7 +31,7 @@ SMALL, LARGE = 2**18, 2**30
 LONGEST = 0.6  # seconds that a program produces before its fault
 PAUSE = 0.01  # seconds between batches: short, so that many faults strike a request
 
-pytestmark = pytest.mark.drill
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 
 
 def plan(seed):
@@ -113,8 +113,7 @@ class Producers:
 @pytest.fixture
 def host(ground):
     """The producer's machine, without a spool at SPOOL before and after."""
-    if not (name := producer_of(ground.cluster, ground.stream.topic)):
-        pytest.skip("needs INVENTORY=inventory/lab.yml, or lab-kraft-full.yml")
+    name = producer_of(ground.cluster, ground.stream.topic)
     ground.run(name, f"rm -rf {SPOOL}")
     yield name
     ground.boot([name])

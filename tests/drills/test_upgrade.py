@@ -1,9 +1,4 @@
-"""Under a load Kafka and ZooKeeper are upgraded, taken back, and upgraded for good; and Standfast
-itself, from each release.
-
-On a lab that is made anew for each: what is older does not come back to what a newer one wrote. It
-is the last file of all, after the roll's.
-"""
+"""Upgrades under load: Kafka and ZooKeeper there and back, and Standfast from a release."""
 
 from __future__ import annotations
 
@@ -20,33 +15,24 @@ from standfastctl.archives.__main__ import java_archives
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.settings.protocol import PROTOCOL
+from standfastctl.connect.inventory import become_operator
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.outside import outside
-from tests.drills.conftest import anew
+from tests.drills.common import MUCH, PAUSE, flowing, staged, went_well
 from tests.drills.releases import checkout, deploy_with
-from tests.drills.test_roll import MUCH, PAUSE, flowing, staged, went_well
-from tests.lab.conftest import Figure, everywhere, inventory_with, made_live, processes
+from tests.lab.common import Figure, everywhere, inventory_with, processes
+from tests.lab.states import anew
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
 SERVERS = ("kafka", "zookeeper")
 RELEASES = ("11328ce", "64134f1")
-pytestmark = pytest.mark.drill
-
-
-@pytest.fixture
-def bare(cluster: Cluster) -> None:
-    found = everywhere(cluster.nodes, lambda host: connect.run(cluster, host, "ls /etc"))
-    if any("standfast" in said.split() for said in found.values()):
-        anew(cluster, cluster.path)
+pytestmark = pytest.mark.lab("own", zookeeper="long")
 
 
 @pytest.fixture(params=RELEASES)
-def released(request, cluster, lab, tmp_path, monkeypatch):
-    """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory.
-
-    That inventory has no producer. Afterwards the lab has all of this checkout's machines again.
-    """
+def released(request, cluster, tmp_path, monkeypatch):
+    """A lab that a release has deployed: its checkout, and an unchanged copy of its inventory."""
     root = checkout(request.param, tmp_path)
     inventory = Path(shutil.copy(root / "inventory/lab.yml", tmp_path))
     plain = not load(inventory).security
@@ -54,14 +40,9 @@ def released(request, cluster, lab, tmp_path, monkeypatch):
         monkeypatch.setenv(clients.IDENTITY, "")
     anew(cluster, inventory)
     deploy_with(root, root / "inventory/lab.yml")
-    yield root, inventory
-    if plain:
-        anew(cluster, cluster.path)
-        return
-    with outside():
-        lab.up()
-    connect.read_ssh_anew()
-    made_live(cluster)
+    if not plain:
+        become_operator(load(inventory))
+    return root, inventory
 
 
 def versions(cluster: Cluster) -> set[str]:
@@ -73,9 +54,9 @@ def versions(cluster: Cluster) -> set[str]:
     return set(re.findall(r"/opt/standfast/((?:kafka|zookeeper)/[\d.]+)-", "".join(said.values())))
 
 
-@pytest.mark.metadata("zookeeper")
+@pytest.mark.lab("bare", zookeeper="long")
 def test_an_upgrade_there_and_back_loses_no_record(
-    cluster: Cluster, bare: None, tmp_path: Path, figure: Figure
+    cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
     """Forward with the old protocol, back, forward again, and then the protocol is raised."""
     folders = [tmp_path / name for name in ("older", "newer")]
@@ -114,7 +95,6 @@ def test_an_upgrade_there_and_back_loses_no_record(
         assert "an older Kafka may not be able to read" in back.text
 
 
-@pytest.mark.metadata("zookeeper")
 def test_a_cluster_of_a_release_is_updated_under_its_own_feed(released, figure):
     """Deploy, roll and verify with its inventory: no record is lost, and nothing is left to do."""
     root, inventory = released

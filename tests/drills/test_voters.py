@@ -1,7 +1,4 @@
-"""Three voters become five, one of them moves to another machine, and three are left, under load.
-
-INVENTORY=inventory/lab-voters.yml make test-long ONLY=test_voters.py
-"""
+"""Three voters become five, one moves to another machine, and three are left, under load."""
 
 from __future__ import annotations
 
@@ -23,13 +20,13 @@ from standfastctl.drills import deploys
 from standfastctl.drills.fab import Running, fab
 from standfastctl.drills.stream import Stream
 from standfastctl.queries import ask
-from tests.lab.conftest import Figure
+from tests.lab.common import Figure
 
 SPARE = "witness3"  # the inventory's database: a machine that nothing was ever deployed on
 RATE = 200.0  # records a second
 PAUSE = 2.0  # seconds: the target
 KILLS = 4
-pytestmark = [pytest.mark.drill, pytest.mark.metadata("zookeeper")]
+pytestmark = pytest.mark.lab("bare", zookeeper="long", on="voters")
 
 
 @pytest.fixture(scope="module")
@@ -37,8 +34,6 @@ def inventories(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> d
     """The lab's inventory with three voters, with five, with one of these elsewhere; and with a
     witness that votes in the place of a host.
     """
-    if SPARE not in cluster.databases:
-        pytest.skip("needs INVENTORY=inventory/lab-voters.yml")
     tree = yaml.safe_load(cluster.path.read_text())
     spare = {**tree.pop("databases")[SPARE], "zookeeper_id": 6}
     five = tree.pop("witnesses")

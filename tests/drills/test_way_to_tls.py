@@ -1,13 +1,11 @@
-"""A plaintext cluster moves to TLS under a load: half-way and back, and to the end.
-
-On a lab that is made anew for it: so it comes after the files that need the deployed one.
-"""
+"""A plaintext cluster moves to TLS under load: half-way and back, and to the end."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import pytest
+import yaml
 
 from standfast import clients
 from standfastctl import connect
@@ -15,17 +13,28 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import Running, fab
+from tests.drills.common import LITTLE, PAUSE, flowing, staged, went_well
 from tests.drills.intruder import open_nodes
-from tests.drills.test_roll import LITTLE, PAUSE, flowing, staged, went_well
-from tests.lab.conftest import Figure, inventory_with
-from tests.lab.test_verify import verify
+from tests.lab.common import Figure, inventory_with
+from tests.lab.states import anew
 
 LONGEST = 3600.0  # seconds for all stages, on a machine with much else to do
-pytestmark = [
-    pytest.mark.metadata("zookeeper"),
-    pytest.mark.drill,
-    pytest.mark.timeout(2 * LONGEST),
-]
+pytestmark = [pytest.mark.lab("own", zookeeper="long"), pytest.mark.timeout(2 * LONGEST)]
+
+
+@pytest.fixture
+def plain(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Bare hosts, and the lab's inventory as the previous Standfast could have it: without TLS, a
+    firewall and a hardened host.
+    """
+    tree = yaml.safe_load(cluster.path.read_text())
+    for key in ("hardened", "security", "firewall"):
+        tree.pop(key, None)
+    inventory = tmp_path / "plain.yml"
+    inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
+    anew(cluster, inventory)
+    monkeypatch.setenv(clients.IDENTITY, "")
+    return inventory
 
 
 @pytest.fixture
@@ -83,8 +92,7 @@ def test_a_running_cluster_moves_to_tls_and_loses_no_record(
         )
     assert deploy(secure).changes == 0
     assert fab(secure, "secure", "--back").code == 1
-    checked, _ = verify(load(secure))
-    assert checked.returncode == 0, checked.stdout
+    went_well(fab(secure, "verify"))
     assert open_nodes(before) == []
     said = connect.run(before, next(iter(cluster.hosts)), "journalctl -q -o cat -t standfast")
     assert "begins: a move to TLS by root@" in said

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
-from tests.lab.conftest import everywhere
+from tests.lab.common import everywhere
 
 # Of the machine that has the most. Each command is two round trips. The tests that count these
 # also see that no process is restarted.

@@ -1,4 +1,4 @@
-"""The deploy on real hosts: it changes what must change, once, and nothing where it cannot."""
+"""A deploy changes what must change, once, and nothing where it cannot."""
 
 from __future__ import annotations
 
@@ -17,25 +17,19 @@ from standfastctl.cluster.files.layout import DATA, METADATA, PROBE
 from standfastctl.cluster.files.render import Artifact
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh, tool
-from standfastctl.drills.deploys import Deployed, deploy
+from standfastctl.drills.deploys import COMMAND, ESCAPES, Deployed, deploy
+from standfastctl.drills.fab import environment, fab
 from standfastctl.drills.hosts import unit
 from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab import network
 from standfastctl.lab.machine import Lab
 from tests.lab import limits
-from tests.lab.conftest import Figure, inventory_with, of_voters, processes
+from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 
 OTHER_THREADS = {"num.io.threads": "9"}
 
-pytestmark = pytest.mark.usefixtures("deployed")
-
-
-def links(cluster: Cluster) -> dict[str, str | OSError]:
-    """Where `staged`, `current` and `good` of every set point, on every machine with sets."""
-    find = "find /etc/standfast -mindepth 2 -maxdepth 2 -type l -printf '%P %l\\n' | sort"
-    return connect.each(
-        cluster.voters, lambda host: connect.run(cluster, host, f"sh -c {shlex.quote(find)}")
-    )
+quick = pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def of(found: dict[str, str | OSError], kind: str) -> dict[str, list[str]]:
@@ -58,19 +52,28 @@ def changed(cluster: Cluster, tmp_path: Path) -> Path:
     return inventory_with(cluster, tmp_path, kafka__settings=OTHER_THREADS, **voters)
 
 
-def assert_one_message(done: Deployed | subprocess.CompletedProcess[str], *words: str) -> None:
-    text = done.text if isinstance(done, Deployed) else done.stdout + done.stderr
+def pyinfra(inventory: Path) -> Deployed:
+    done = subprocess.run(
+        COMMAND, cwd=connect.ROOT, env=environment(inventory), text=True, timeout=900,
+        stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    )  # fmt: skip
+    return Deployed(done.returncode, ESCAPES.sub("", done.stdout), 0)
+
+
+def assert_one_message(done: Deployed, *words: str) -> None:
+    text = done.text
     assert "Traceback" not in text, text
     for word in words:
         assert word in text, f"nothing says {word!r}:\n{text}"
 
 
+@quick
 def test_a_deploy_brings_every_service_up(cluster: Cluster) -> None:
-    """Onto bare hosts where the lab is new, as it is in `make test`."""
     for host, found in processes(cluster).items():
         assert {name: u.state for name, u in found.items()} == dict.fromkeys(found, "active"), host
 
 
+@quick
 def test_a_hardened_host_is_deployed_onto_as_the_others_are(cluster: Cluster, lab: Lab) -> None:
     """All that runs there runs; here it is hardened indeed, and keeps what its hosts file had."""
     (host,) = (machine for machine in lab.plan.machines if machine.hardened)
@@ -84,11 +87,13 @@ def test_a_hardened_host_is_deployed_onto_as_the_others_are(cluster: Cluster, la
     assert f"{host.address} {host.name}" in kept
 
 
+@quick
 def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Path) -> None:
+    """By pyinfra's own command line, which no other test deploys with."""
     before, was = processes(cluster), links(cluster)
     try:
         with limits.within(cluster, limits.ONE_CHANGE):
-            done = deploy(changed)
+            done = pyinfra(changed)
         assert done.code == 0, done.last_words
         assert_one_message(
             done,
@@ -104,16 +109,16 @@ def test_a_changed_setting_is_staged_and_not_live(cluster: Cluster, changed: Pat
         for host in cluster.hosts:
             mine = [line for line in of(found, "staged")[host] if line.startswith("kafka/")]
             assert mine != [line for line in of(was, "staged")[host] if line.startswith("kafka/")]
+        assert fab(changed, "plan").code == 2
         assert processes(cluster) == before
     finally:
         again = deploy(cluster.path)
     assert again.code == 0, again.last_words
-    assert "stale" not in again.text, again.text
+    assert "standfastctl roll" not in again.text, again.text
     assert links(cluster) == was
     assert processes(cluster) == before
 
 
-@pytest.mark.drill
 def test_an_unreachable_host_stops_a_deploy_before_any_other_is_changed(
     cluster: Cluster, lab: Lab, victim: str, changed: Path
 ) -> None:
@@ -183,18 +188,19 @@ def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
     assert after[victim].pop(probe).state == "active"
     before[victim].pop(probe)
     assert after == before
+    assert deploy(cluster.path).changes == 0
 
 
+@quick
 def test_a_second_deploy_changes_nothing_and_restarts_nothing(
     cluster: Cluster, figure: Figure
 ) -> None:
-    """Not after the repair above either."""
     before, staged = processes(cluster), links(cluster)
     with limits.within(cluster, limits.NO_CHANGE):
         done = deploy(cluster.path)
     assert done.code == 0, done.last_words
     assert done.changes == 0, done.text
-    assert "stale" not in done.text, done.text
+    assert fab(cluster.path, "plan").code == 0
     assert processes(cluster) == before
     assert links(cluster) == staged
     figure("deploy that changes nothing", done.seconds, 6)
@@ -216,7 +222,6 @@ def test_an_archive_that_arrives_with_a_wrong_checksum_is_not_unpacked(
         connect.run(cluster, victim, f"rm -rf {upload} {place} {place}.new")
 
 
-@pytest.mark.drill
 def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
     cluster: Cluster, victim: str, changed: Path
 ) -> None:
@@ -226,12 +231,7 @@ def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
     try:
         done = deploy(changed)
         assert done.code == 0, done.last_words
-        assert_one_message(
-            done,
-            f"[{victim}] {voter} does not run",
-            "left to the roll",
-            "standfastctl roll",
-        )
+        assert_one_message(done, f"{victim}: {voter} is down", "standfastctl roll")
         assert unit(cluster, victim, voter).state == "inactive"
         assert of(links(cluster), "current") == of(was, "current")
     finally:
@@ -242,8 +242,7 @@ def test_a_service_that_may_be_broken_by_what_it_has_is_left_to_the_roll(
     assert links(cluster) == was
 
 
-@pytest.mark.drill
-@pytest.mark.metadata("kraft")
+@pytest.mark.lab("deployed", kraft="long")
 def test_empty_disks_in_a_running_cluster_are_formatted_by_a_deploy_alone(cluster: Cluster) -> None:
     host = list(cluster.hosts)[-1]
     servers, metas = "kafka kafka-controller", f"{DATA}/meta.properties {METADATA}/meta.properties"
@@ -281,5 +280,4 @@ def test_what_a_cluster_with_data_is_refused_ends_a_deploy_before_any_host_is_ch
     done = deploy(inventory_with(cluster, tmp_path, **changes))
     assert done.code == 1
     assert_one_message(done, "refused, and no host was changed", *words)
-    assert "Starting operation" not in done.text
     assert links(cluster) == was

@@ -16,7 +16,7 @@ from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 
 SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
-pytestmark = pytest.mark.usefixtures("deployed")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
 def answered(source: str, place: tuple[str, int]) -> bool:
@@ -29,6 +29,7 @@ def answered(source: str, place: tuple[str, int]) -> bool:
     return True
 
 
+@pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
 def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster, lab: Lab) -> None:
     assert cluster.firewall
     ports, controller = cluster.ports, str(lab.plan.controller)
@@ -65,7 +66,6 @@ def test_each_address_reaches_what_is_declared_and_nothing_else(cluster: Cluster
     }
 
 
-@pytest.mark.drill
 def test_rules_that_lock_the_controller_out_go_again_by_themselves(
     cluster: Cluster, lab: Lab
 ) -> None:

@@ -1,8 +1,4 @@
-"""The lab itself: a lab of its own beside any other, and each fault as it must look.
-
-Needs root. Its hosts are bare; it takes some twenty seconds and leaves nothing behind, which is
-its last test.
-"""
+"""The lab itself: each fault as it must look, and nothing left behind."""
 
 import os
 import signal
@@ -31,6 +27,7 @@ hosts:
   one: {{address: 198.18.77.11, disk: 1GB}}
   two: {{address: 198.18.77.12, disk: 1GB}}
 """
+pytestmark = pytest.mark.lab("none", zookeeper="long")
 
 
 def traces(name: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""What a sink lost is named exactly, and brought back exactly; what the log has can be replayed."""
+"""`audit` names exactly what a sink lost, and `refill` brings it back."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, wait_until
 
-pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 HOLE = 40  # records
 # Of a host's file: takes rows out, changes one, and puts in one that the log does not have; prints
 # which. With "mend" it takes the latter two out.
@@ -129,7 +129,7 @@ def wrong(found: dict[str, dict[int, dict[str, Any]]]) -> list[dict[str, Any]]:
 
 
 @pytest.fixture(scope="module")
-def stream(cluster: Cluster, deployed: object, tmp_path_factory: pytest.TempPathFactory) -> Stream:
+def stream(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Stream:
     """A feed whose records are all in the sinks, and which has ended."""
     with Stream(cluster, tmp_path_factory.mktemp("missed"), rate=1000, name="missed") as stream:
         stream.start()

@@ -1,4 +1,4 @@
-"""The lab's monitor, and what `fab` shows. tests/drills/test_alarms.py makes each rule fire."""
+"""The monitor's dashboards and page, and the support archive."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from standfastctl.drills.fab import fab
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from tests.drills.planted import Secrets
-from tests.lab.conftest import Figure, inventory_with
+from tests.lab.common import Figure, inventory_with
 
-pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 MEMORY = 30e6  # bytes that node_exporter may take
 AGENTS = {"zookeeper": ("kafka", "zookeeper"), "kraft": ("kafka-kraft", "kafka-controller")}
 OTHER_BOARD = {"zookeeper": "kraft", "kraft": "ensemble"}

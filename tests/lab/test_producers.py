@@ -13,7 +13,7 @@ from standfastctl.cluster.roll.commands import sh
 from standfastctl.drills.fab import fab
 from standfastctl.drills.hosts import unit
 from standfastctl.drills.wait import LONG, wait_until
-from tests.lab.conftest import inventory_with
+from tests.lab.common import inventory_with
 
 APP, LETTERS = "app1", "trades.dead-letter"
 POST = """
@@ -24,7 +24,7 @@ headers = {"Content-Type": "application/json", "Idempotency-Key": key}
 request = urllib.request.Request(url, body, headers)
 print(urllib.request.urlopen(request, timeout=20).read().decode())
 """
-pytestmark = pytest.mark.usefixtures("full_lab", "deployed")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 
 
 def post(cluster, topic="trades", key=None):
@@ -47,10 +47,12 @@ def succeeds(inventory, *words):
     return done.text
 
 
+@pytest.mark.lab("deployed", zookeeper="lab", kraft="long", on="full")
 def test_a_record_goes_through_the_relay_into_the_cluster(cluster):
     acknowledged(cluster, post(cluster))
 
 
+@pytest.mark.lab("deployed", zookeeper="lab", kraft="long", on="full")
 def test_the_machine_keeps_its_firewall_and_settings_and_gets_no_java(cluster):
     find = "find /etc /opt/standfast -maxdepth 2 -path '*standfast*' ! -path '/etc/standfast*'"
     found = connect.run(cluster, APP, sh(find, "! command -v java", "! grep Standfast /etc/hosts"))
@@ -61,7 +63,6 @@ def test_the_machine_keeps_its_firewall_and_settings_and_gets_no_java(cluster):
     ]
 
 
-@pytest.mark.drill
 def test_a_renewal_restarts_the_relay_and_a_retry_across_it_is_a_repeat(cluster):
     def state():
         own = connect.run(cluster, APP, f"sha256sum {IDENTITIES}/relay/identity.pem")
@@ -75,7 +76,6 @@ def test_a_renewal_restarts_the_relay_and_a_retry_across_it_is_a_repeat(cluster)
     acknowledged(cluster, post(cluster))
 
 
-@pytest.mark.drill
 def test_records_that_wait_are_sent_after_the_removal_of_their_topic(cluster, tmp_path):
     """The relay has the topic and is cut off from the brokers when the topic goes."""
     both = inventory_with(cluster, tmp_path, producers__app1__topics=["trades", LETTERS])

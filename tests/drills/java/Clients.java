@@ -3,11 +3,8 @@ import java.nio.file.*;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
-import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
-import org.apache.kafka.common.*;
-import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.*;
 
 /**
@@ -43,11 +40,7 @@ public class Clients {
             case "open" -> open(settings);
             case "write" -> write(settings, words[2], Integer.parseInt(words[3]));
             case "read" -> read(settings, words[2], Integer.parseInt(words[3]));
-            default -> {
-                try (var admin = Admin.create(settings)) {
-                    yield administer(admin, words[1], words[2]);
-                }
-            }
+            default -> throw new IllegalArgumentException(words[1]);
         };
     }
 
@@ -89,26 +82,6 @@ public class Clients {
             consumer.commitSync();
             return String.join(" ", found);
         }
-    }
-
-    static Object administer(Admin admin, String verb, String name) throws Exception {
-        switch (verb) {
-            case "create" -> admin.createTopics(List.of(new NewTopic(name, Optional.of(1), Optional.empty()))).all().get();
-            case "alter" -> {
-                var change = new AlterConfigOp(new ConfigEntry("min.insync.replicas", "1"), AlterConfigOp.OpType.SET);
-                var topic = new ConfigResource(ConfigResource.Type.TOPIC, name);
-                admin.incrementalAlterConfigs(Map.of(topic, List.of(change))).all().get();
-            }
-            case "lag" -> {
-                var committed = admin.listConsumerGroupOffsets(name).partitionsToOffsetAndMetadata().get();
-                var latest = new HashMap<TopicPartition, OffsetSpec>();
-                committed.keySet().forEach(partition -> latest.put(partition, OffsetSpec.latest()));
-                var ends = admin.listOffsets(latest).all().get();
-                return ends.keySet().stream().mapToLong(p -> ends.get(p).offset() - committed.get(p).offset()).sum();
-            }
-            default -> throw new IllegalArgumentException(verb);
-        }
-        return "done";
     }
 
     static Producer<String, String> producer(Properties settings) {

@@ -14,20 +14,15 @@ pytest_plugins = ["pytester"]
 
 ALONE = """
 import os, pytest
-@pytest.fixture(scope="module")
-def deployed():
-    pass
 @pytest.fixture
-def cleanup(deployed):
+def cleanup():
     yield
     assert os.environ["BREAK"] != "teardown"
 def test_a(cleanup):
     if os.environ["BREAK"] == "tree":
         open("untracked", "w").close()
-def test_skipped(request):
-    if request.config.option.long_mode != "five":
-        pytest.skip("needs five brokers")
-    assert os.environ["BREAK"] != "five"
+def test_skipped():
+    pytest.skip("needs a tool")
 """
 ORDERED = """
 import os, pytest
@@ -74,30 +69,19 @@ def run(pytester, monkeypatch):
     return run
 
 
-def test_a_pass_counts_for_its_commit_and_mode_only(run, capsys):
+def test_a_pass_counts_for_its_code_and_mode_only(run, capsys):
     assert run() == (0, ALL)
     assert run() == (0, ["skipped"])
     assert run("--long-only", "test_2") == (0, [])
     assert run("--long-report", mode="kraft") == (1, [])
     assert "0 of 5 passed, 5 not run" in capsys.readouterr().out
-    git("commit", "--allow-empty", "-m", "two")
-    assert run() == (0, ALL)
-
-
-def test_a_skipped_drill_is_missing_until_it_passes_on_a_lab_that_runs_it(run, capsys):
-    def report(others="four five"):
-        capsys.readouterr()
-        code, _ = run("--long-report", "--long-others", others)
-        return code, capsys.readouterr().out.split(" of 5 passed")[1].splitlines()[0]
-
-    run()
-    run(mode="four", breaks="last")
-    assert report() == (1, ", 1 skipped")
-    run("--long-only", "test_skipped", mode="five", breaks="five")
-    assert report() == (1, ", 1 failed")
-    run("--long-only", "test_skipped", mode="five")
-    assert report() == (0, "")
-    assert report(others="four") == (1, ", 1 skipped")
+    Path("docs").mkdir()
+    for name in ("docs/picture.svg", "README.md", "code.py"):
+        Path(name).touch()
+        assert progress.code(Path()).endswith("+") == (name == "code.py")
+        git("add", name)
+        git("commit", "-m", name)
+        assert run()[1] == (ALL if name == "code.py" else ["skipped"])
 
 
 def test_a_later_failure_counts_and_repeats_an_ordered_file_as_a_whole(run, capsys):
