@@ -112,8 +112,8 @@ servers: names ## without a lab: ZooKeeper and Kafka on loopback (TLS, voters th
 	@sh setup.sh servers
 	@$(LAB_TESTS) --session-timeout 1800 -n 4 --dist loadfile -m "not drill" tests/servers
 
-check: setup dist ## one test file on the lab of INVENTORY, which stays up: T=tests/drills/test_faults.py, or T="… -k kill_9"
-	@$(VENV)pytest $(DRILL) --maxfail 3 $(or $(T),$(error check: say which: T=tests/drills/test_faults.py))
+check: setup dist ## one test file on the lab of INVENTORY, which stays up: T=tests/drills/test_roll.py, or T="… -k ctrl_c"
+	@$(VENV)pytest $(DRILL) --maxfail 3 $(or $(T),$(error check: say which: T=tests/drills/test_roll.py))
 
 push: setup ## consumers/standfast onto the lab's hosts as it is here, and its services restarted: seconds
 	@$(VENV)python -m standfastctl.drills.push

@@ -10,6 +10,7 @@ firewall:
   controllers: [198.18.0.1]
   clients: [198.18.0.2]
   ssh_ports: [22, 2222]
+  also: {5433: [198.18.0.1]}  # an example: a port for a service of your own
 
 promise: {retention_days: 7, outage_days: 7, bytes_per_day: 50MB, disk: 4GB}
 

@@ -37,6 +37,7 @@ from standfastctl.lab.machine import Lab
 from tests.drills.common import loaded, nothing_is_lost, said
 from tests.drills.own_topic import judged, lost, send, topic
 from tests.lab.common import Figure, inventory_with, until
+from tests.lab.limits import starts_cheaper
 
 NEVER = str(2**63 - 1)
 DEAD = 5.0  # seconds in which `fab status` answers, whoever is dead: the target
@@ -93,13 +94,30 @@ def last_step(ground: Ground) -> Iterator[LastStep | None]:
         step.end()
 
 
-@kraft
+@pytest.mark.lab("deployed", zookeeper="long", kraft="lab")
 def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
     host = next(iter(ground.cluster.hosts))
     ground.stream.calm(10)
     faults.strike(ground, Planned("kill -9 of kafka", (host,), "kafka"))
     said = hosts.journal(ground.cluster, host, "kafka", ground.entries[-1].at)
     assert f"registered broker {ground.cluster.hosts[host].broker_id}" in said, said[-3000:]
+
+
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+def test_killed_servers_start_from_their_class_data_archives(ground: Ground) -> None:
+    cluster, host = ground.cluster, next(iter(ground.cluster.hosts))
+    for server in (cluster.quorum.service, "kafka"):
+        with starts_cheaper(cluster, host, server):
+            faults.strike(ground, Planned(f"kill -9 of {server}", (host,), server))
+
+
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+def test_a_killed_collector_returns_before_another_host_gets_its_partitions(ground: Ground) -> None:
+    (host, *others), unit = ground.cluster.hosts, "consumer-collector.service"
+    ground.stream.healthy()
+    faults.strike(ground, Planned("kill -9 of a collector", (host,), "collector"))
+    for other in others:
+        assert "assigned: " not in hosts.journal(ground.cluster, other, unit, ground.entries[-1].at)
 
 
 def test_a_broker_that_runs_unregistered_is_restarted(ground: Ground) -> None:
