@@ -93,8 +93,8 @@ def test_a_broker_and_a_voter_that_still_answer_raise_their_alarms(ground: Groun
         return all(line in journal for line in lines)
 
     # On ZooKeeper its probe kills the broker after a minute, since its replicas stand still.
-    broker = "its broker answers, but" if cluster.metadata == "kraft" else ""
-    alarms = f"alarm away-{host}: {host}: {broker}", f"{witness}: its voter answers, but"
+    broker = "its broker responds, but" if cluster.metadata == "kraft" else ""
+    alarms = f"alarm away-{host}: {host}: {broker}", f"{witness}: its voter responds, but"
     with ground.stream.fault("a broker and a voter reach no voter"):
         try:
             ground.run(host, outgoing(ports.zookeeper, ports.controller))

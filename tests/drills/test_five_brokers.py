@@ -34,7 +34,7 @@ def ground(
     def asked(entry: Entry) -> None:
         said(entry)
         if entry.rung == "two machines" and entry.kind != "return" and not entry.error:
-            assert "one copy lives of" in until(cluster, "last stand")[0]["headline"]
+            assert "only one replica is left of" in until(cluster, "last stand")[0]["headline"]
 
     with loaded(cluster, lab, tmp_path_factory.mktemp("five"), asked) as it:
         yield it

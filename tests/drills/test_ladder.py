@@ -44,7 +44,7 @@ DEAD = 5.0  # seconds in which `fab status` answers, whoever is dead: the target
 # What it says while machines are dead, by the rung: its word, and what its headline has.
 STATES = {
     "machine": ("degraded", ""),
-    "second machine": ("last stand", "takes all writes alone"),
+    "second machine": ("last stand", "accepts all writes alone"),
 }
 kraft = pytest.mark.lab("deployed", kraft="lab")
 once = pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
@@ -69,7 +69,7 @@ def ground(
         word, headline = STATES[entry.rung]
         found, seconds = until(cluster, word)
         assert headline in found["headline"]
-        assert found["next"].startswith(f"switch {' and '.join(sorted(dead))} on, or mend the")
+        assert found["next"].startswith(f"switch {' and '.join(sorted(dead))} on, or fix the")
         figure(f"standfastctl status, machines dead: {len(dead)}", seconds, DEAD)
         if word == "last stand":
             for task in (["plan"], ["roll", "--yes"]):
@@ -260,7 +260,7 @@ def test_the_timeline_tells_it_in_its_order(ground: Ground) -> None:
     assert done.code == 0, done.text
     story = ("min ISR lowered for", "begins a deploy", "the machine has booted", "mended-kafka")
     assert re.search(".*".join(story), done.text, re.S), done.text
-    assert "no answer from the broker" in done.text, "what the probes saw"
+    assert "cannot reach the broker" in done.text, "what the probes saw"
 
 
 def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figure) -> None:
@@ -278,7 +278,7 @@ def test_no_acknowledged_record_is_lost_on_any_rung(ground: Ground, figure: Figu
 
 def test_no_healthy_disk_was_taken_for_an_older_one(ground: Ground) -> None:
     since = f"journalctl -u kafka -u standfast-probe --since @{ground.entries[0].at // 1000}"
-    wrong = f"{since} | grep -E 'no replica on it may lead|alarm (older-disk|rollback)' || true"
+    wrong = f"{since} | grep -E 'on it may become leader|alarm (older-disk|rollback)' || true"
     assert "".join(ground.run(name, wrong) for name in ground.cluster.nodes) == ""
 
 

@@ -93,7 +93,7 @@ def refused(done: Done, why: str, code: int = 1) -> None:
 def test_while_the_quorum_serves_there_is_nothing_to_do(
     cluster: Cluster, stream: Stream, survivor: str
 ) -> None:
-    refused(last_stand(cluster, survivor, "--off", "kafka3"), "serves, with a quorum")
+    refused(last_stand(cluster, survivor, "--off", "kafka3"), "has a quorum, according to")
 
 
 def test_the_wrong_turns_are_refused(
@@ -105,7 +105,7 @@ def test_the_wrong_turns_are_refused(
     refused(last_stand(cluster, "kafka9"), "no such host; there are kafka1, kafka2, kafka3", 2)
     refused(last_stand(cluster, survivor, "--off", survivor), f"--off names {survivor}")
     refused(last_stand(cluster, survivor, "--off", dead[0]), "--off does not name")
-    refused(last_stand(cluster, survivor), "nobody can be asked here", 2)
+    refused(last_stand(cluster, survivor), "there is no terminal to ask", 2)
 
 
 def test_the_survivor_takes_writes_alone(
@@ -114,7 +114,7 @@ def test_the_survivor_takes_writes_alone(
     at = now()
     done = last_stand(cluster, survivor, "--off", ",".join(dead))
     assert done.code == 0, done.text
-    assert f"{survivor} takes writes" in done.text
+    assert f"{survivor} accepts writes" in done.text
     assert f"standfastctl rejoin {dead[0]}" in done.text, "it does not say how it goes on"
     stream.flows()
     first = (min(t for times in stream.history.at.values() for t in times if t > at) - at) / 1000
@@ -177,7 +177,7 @@ def test_the_others_come_back_one_at_a_time_and_the_last_ends_it(
         assert done.code == 0, done.text
         figure(f"rejoin of {name}", done.seconds)
     assert "the last stand is over" in done.text
-    refused(rejoin(cluster, dead[0]), "no last stand is under way")
+    refused(rejoin(cluster, dead[0]), "no last stand is in progress")
     assert narrowed(cluster) == {}
     if cluster.monitors:
         since = min(min(times) for times in stream.history.at.values()) / 1000

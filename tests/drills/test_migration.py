@@ -166,7 +166,8 @@ def test_an_older_disk_is_noticed_in_stage_2_and_none_on_the_way_back(lean, both
     host, *_ = lean.hosts
 
     def marked():
-        said = "journalctl -u kafka -u standfast-probe | grep -cE 'may lead|alarm (older|rollback)'"
+        wrong = "on it may become leader|alarm (older|rollback)"
+        said = f"journalctl -u kafka -u standfast-probe | grep -cE '{wrong}'"
         return [int(connect.run(lean, name, sh(f"{said} || true"))) for name in lean.hosts]
 
     with flowing(lean, "older", LITTLE) as stream:

@@ -89,7 +89,7 @@ def reverted(it, names, age=RUNNING, first=True):
 def test_an_older_disk_never_leads_and_the_cluster_heals_by_itself(ground, kind):
     host, began = next(iter(ground.cluster.hosts)), now()
     strike(ground, Planned(kind, (host,)))
-    assert "no replica on it may lead" in hosts.journal(
+    assert "no replica on it may become leader" in hosts.journal(
         ground.cluster, host, "kafka.service", began
     )
     status(ground, r"\bfull: ")
@@ -137,7 +137,7 @@ def test_if_every_disk_is_older_status_says_so_and_an_operator_decides(cluster, 
 
         def rescued():
             done = fab(cluster.path, "rescue", "--elect", "all", "--yes")
-            if done.code or "leads from offset" not in done.text:
+            if done.code or "is the leader, from offset" not in done.text:
                 raise NotYet(done.text)
             return done.text
 
@@ -151,7 +151,7 @@ def test_a_majority_of_older_voters_is_found_out_by_the_intact_host(cluster, lab
     *pair, intact = cluster.hosts
     with own_load(cluster, lab, tmp_path) as it:
         reverted(it, pair)
-        status(it, rf"{intact}: its leader lacks .*{intact}: the quorum has gone back")
+        status(it, rf"{intact}: its leader lacks .*{intact}: the quorum was rolled back")
         it.in_sync()
         assert it.stream.stop()
         print(len(missing(it)), "were missing")

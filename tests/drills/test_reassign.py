@@ -72,7 +72,7 @@ def test_a_fourth_broker_joins_and_goes(
         size = sum(sizes.get(place, 0) for place, new in moved.items() if new)
         need = sum(sizes.values()) * 3 / 4
         assert size <= 1.1 * need, f"{size} bytes were moved, and {need:.0f} needed"
-        assert "every copy lies where it should" in fab(cluster.path, "add", NEW, "--dry").text
+        assert "no replica needs to move" in fab(cluster.path, "add", NEW, "--dry").text
 
         with stream.fault("it goes"):
             done = fab(cluster.path, "remove", NEW)

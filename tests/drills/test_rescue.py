@@ -76,7 +76,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
             ends = [line.split()[-2].replace(",", "") for line in text.splitlines()
                     if line.startswith(f"{name}/0") and f" {left} " in line]  # fmt: skip
             assert ends == [str(before)], text
-            assert f"from offset {before} on is lost" in text
+            assert f"from offset {before} on are lost" in text
             assert f"offsets {before} to {after - 1} at least" in " ".join(text.split())
             wrong = fab(cluster.path, "rescue", "--elect", "trades/0", "--yes")
             assert wrong.code == 2, wrong.text
@@ -84,7 +84,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
             assert asked.code == 2, "nobody can be asked, and it did it all the same"
             done = fab(cluster.path, "rescue", "--elect", f"{name}/0", "--yes")
             assert done.code == 0, done.text
-            assert re.search(rf"{name}/0: {left} leads from offset {before} on", done.text)
+            assert re.search(rf"{name}/0: {left} is the leader, from offset {before} on", done.text)
             ledger = read_ledger(stream.ledger)
             missing = ledger.acknowledged - in_log(cluster, name, ledger.feed).sequences
             assert len(missing) == after - before, "another number than it had said"
@@ -94,7 +94,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
                 lab.boot(destroyed)  # it was not, after all
             stream.in_sync()
             sent = fab(cluster.path, "salvage", "--send", "all")
-            assert f"{len(missing):,} records were sent again" in sent.text
+            assert f"{len(missing):,} records were resent" in sent.text
             assert not ledger.acknowledged - in_log(cluster, name, ledger.feed).sequences
         finally:
             whole(cluster, lab, stream, tmp_path)

@@ -25,8 +25,8 @@ pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 DATA = {"zookeeper": f"{SNAPSHOTS} {TRANSACTIONS}", "kraft": METADATA}
 # When a restore has read the disks, and when it has begun to write to the voters.
 STAGES = {
-    "zookeeper": ("their disks are read", "with an empty tree"),
-    "kraft": ("their disks are read", "and get a snapshot"),
+    "zookeeper": ("reading their disks", "with an empty tree"),
+    "kraft": ("reading their disks", "writing a snapshot"),
 }
 
 
@@ -56,7 +56,7 @@ def test_what_came_after_the_backup_is_there_as_well(
     went_well(fab(cluster.path, "backup", f"--to={file}"))
     refused = fab(cluster.path, "restore", file)
     assert refused.code == 1
-    assert f"{cluster.quorum.title} serves" in refused.text
+    assert f"{cluster.quorum.title} is serving" in refused.text
     connect.run(cluster, next(iter(cluster.hosts)), "systemctl restart kafka.service", 120)
     whole.stream.whole(elect=True)
     with topic(cluster, "later", 3) as later:

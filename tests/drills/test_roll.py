@@ -79,7 +79,7 @@ def _put_back(cluster: Cluster, never: Path, service: str, figure: Figure) -> No
     done = roll(never, "--only", service)
     assert done.code == 1, done.text
     first = _host(next(line for line in done.text.splitlines() if ": restarting it" in line))
-    assert "put back, and is healthy" in done.text
+    assert "rolled back, and is healthy" in done.text
     assert "org.example.Missing" in done.text, "its own error is shown"
     assert live(links(cluster), service) == live(was, service)
     after = servers(cluster)
@@ -181,7 +181,7 @@ def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
         was = links(cluster)
         done = roll(bad, "--wait", "45", "--only", first.name)
         assert done.code == 1, done.text
-        assert "put back, and is healthy" in done.text, done.text
+        assert "rolled back, and is healthy" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
         figure(f"a broker that shuts out {shut_out}: stopped and put back", done.seconds)
         staged(cluster.path)
@@ -209,7 +209,7 @@ def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_ba
         wait_until(alone, LONG, "its followers to fall out of sync", every=2)
         connect.run(cluster, first.name, "systemctl stop kafka.service", seconds=LONG)
         done = roll(bad, "--wait", "45", "--only", first.name)
-        assert "put back, and is healthy" in done.text, done.text
+        assert "rolled back, and is healthy" in done.text, done.text
         assert "a canary's acknowledgement" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
         staged(cluster.path)
@@ -224,6 +224,6 @@ def test_ctrl_c_ends_a_roll_after_the_host_it_is_at(cluster: Cluster, tmp_path: 
         done = rolling.end()
     assert done.code == 130, done.text
     assert f"kafka on {first}: healthy" in done.text
-    assert "standfastctl roll goes on from there" in done.text
+    assert "run standfastctl roll to resume" in done.text
     again = went_well(roll(changed))
     assert f"kafka on {first}: restarting" not in again.text

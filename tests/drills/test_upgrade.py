@@ -88,7 +88,7 @@ def test_an_upgrade_there_and_back_loses_no_record(
             pause = stream.faults[-1].acknowledged.worst
             figure(f"{what}: acknowledgements paused", pause, PAUSE)
             figure(f"{what}: the whole", done.seconds)
-            open_ = "the way back to Kafka 3.8 is open" in fab(inventory, "plan").text
+            open_ = "a downgrade to Kafka 3.8 is still possible" in fab(inventory, "plan").text
             assert open_ == (inventory == newer)
         back = deploy(older)
         assert back.code != 0

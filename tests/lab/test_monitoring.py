@@ -74,7 +74,7 @@ def test_the_monitor_serves_the_page_and_fab_writes_it(
     assert done.code == 0, done.text
     role = ">controller<" if cluster.metadata == "zookeeper" else ">leader<"
     for html in (live, (tmp_path / "page.html").read_text()):
-        for words in ("<title>full", "Records a second", "begins a deploy", role):
+        for words in ("<title>full", "Records per second", "begins a deploy", role):
             assert words in html
 
 

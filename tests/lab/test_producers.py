@@ -79,7 +79,7 @@ def test_a_renewal_restarts_the_relay_and_a_retry_across_it_is_a_repeat(cluster)
 def test_records_that_wait_are_sent_after_the_removal_of_their_topic(cluster, tmp_path):
     """The relay has the topic and is cut off from the brokers when the topic goes."""
     both = inventory_with(cluster, tmp_path, producers__app1__topics=["trades", LETTERS])
-    assert f"{RELAY_UNIT}: is restarted" in fab(both, "plan").text
+    assert f"{RELAY_UNIT}: restart now" in fab(both, "plan").text
     succeeds(both, "deploy")
 
     def routes(word):
