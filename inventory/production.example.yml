@@ -94,7 +94,7 @@ ports:
   # controller: 9093        # with KRaft: the controllers' listener
   # controller_agent: 9143
 
-# The machines admit each other and these networks or addresses, and nothing else (docs/operate/firewall.md).
+# The machines admit each other and these networks or addresses, and nothing else (docs/start/networks.md).
 # A deploy that would lock out the control node is refused.
 firewall:
   controllers: [10.0.9.0/24]      # where standfastctl runs, or its jump host: SSH, Kafka, voters, metrics

@@ -65,8 +65,9 @@ checkout. Files on the command line are relative to the working directory.
 ## Exit codes
 
 Unless a command lists its own: 0 on success, 1 on failure. Every command exits with 2 on wrong
-usage or an invalid inventory, and with 130 on Ctrl-C. A command that would ask a question exits
-with 2 if standard input is no terminal; give `--yes`. Only `--discard` goes on there unasked.
+usage, and with 130 on Ctrl-C. An invalid inventory gives 2, except in `plan`, where 2 means that
+there are changes: it exits with 1. A command that would ask a question exits with 2 if standard
+input is not a terminal; give `--yes`. Only `--discard` goes on there unasked.
 
 An empty value, as in `--only=$UNSET`, is wrong usage wherever it stands for names.
 """
