@@ -113,11 +113,11 @@ def publish(
     _show(root, name, f"{text}\n\n{_source(root, name, f'{rounds} rounds')}")
 
 
-def publish_summary(name: str, rows: Mapping[str, str], also: str = "", root: Path = ROOT) -> None:
+def publish_summary(name: str, rows: Mapping[str, str], root: Path = ROOT) -> None:
     """Renew the table NAME of the page from results that were kept, by this run or an earlier one.
 
-    `rows` has a label for each result's name. A column is a contestant's first figure; a last
-    column has the first contestant's figure `also`. Raises OSError.
+    `rows` has a label for each result's name. A column is a contestant's first figure.
+    Raises OSError.
     """
     kept = {of: _kept(root, of) for of in rows if (root / RESULTS / f"{of}.json").exists()}
     names = list(dict.fromkeys(who for one in kept.values() for who in one["rounds"]))
@@ -126,11 +126,9 @@ def publish_summary(name: str, rows: Mapping[str, str], also: str = "", root: Pa
         found, path = one["rounds"], f"../../{RESULTS}/{of}"
         first = next(iter(found[names[0]]))
         cells = [found.get(who, {}).get(first) for who in names]
-        if also:
-            cells.append(None if first == also else found[names[0]][also])
         shown = (f"{_spread(values)} n={len(values)}" if values else "" for values in cells)
         lines.append([f"[{rows[of]}]({path}.json) ([plot]({path}.svg))", *shown])
-    head = ["seconds", *names, *([f"{names[0]}: {also}"] if also else [])]
+    head = ["seconds", *names]
     when = sorted({f"{one['cores']} cores, {one['day']}" for one in kept.values()})
     _show(root, name, f"{_markdown(head, lines)}\n\n{'; '.join(when)}.")
 

@@ -19,12 +19,10 @@ from contextlib import ExitStack
 from bench import contest
 from bench.contest import Rounds
 from bench.labs import Site
-from bench.turn import DEFAULTS, FENCED, KRAFT, OURS, PLAIN, RUNGS, STORED, Turn
+from bench.turn import DEFAULTS, FENCED, KRAFT, OURS, PLAIN, RUNGS, Turn
 from standfastctl.drills.voters import MODES
 
 CONTESTANTS = {"zookeeper": OURS, "kraft": KRAFT, "plain": PLAIN, "defaults": DEFAULTS}
-# The page's tables. A row is renewed by a run that has measured all of its contestants.
-TABLES = {"failover": (OURS, PLAIN, DEFAULTS), "modes": (OURS, KRAFT)}
 
 
 def main() -> int:
@@ -47,10 +45,10 @@ def main() -> int:
                 # With Kafka's defaults a descent takes five minutes.
                 descents = {OURS: args.descents, KRAFT: args.descents, DEFAULTS: 1}
                 deaths = args.deaths * (number + 1) // args.rounds
-                turn.take(descents.get(name, args.others), args.only, deaths)
+                turn.take(descents.get(older.get(name, name), args.others), args.only, deaths)
                 show(found)
                 if not args.session:
-                    publish(found, tls=PLAIN in sites and DEFAULTS not in sites)
+                    publish(found)
     return 0
 
 
@@ -90,26 +88,15 @@ def show(found: Mapping[str, Rounds]) -> None:
             print(f"\n{rung}\n{contest.table(rounds, against, paired=False)}", flush=True)
 
 
-def publish(found: Mapping[str, Rounds], tls: bool) -> None:
-    """Keep each rung for the page's tables. For `tls`, also keep all rungs with and without TLS in
-    one result that is not on the page.
-    """
-    for table, names in TABLES.items():
-        rungs = [rung for rung in RUNGS if found.get(rung, {}).keys() >= {*names}]
-        for rung in rungs:
-            contest.keep(f"{table}-{rung}", {name: found[rung][name] for name in names}, OURS)
-        if rungs:
-            labels = {f"{table}-{rung}": label for rung, label in RUNGS.items()}
-            contest.publish_summary(table, labels, also=STORED if table == "failover" else "")
+def publish(found: Mapping[str, Rounds]) -> None:
+    """Renew each row of the page's table that was measured in both modes."""
+    rungs = [rung for rung in RUNGS if found.get(rung, {}).keys() >= {OURS, KRAFT}]
+    for rung in rungs:
+        contest.keep(f"modes-{rung}", {name: found[rung][name] for name in (OURS, KRAFT)}, OURS)
+    if rungs:
+        contest.publish_summary("modes", {f"modes-{rung}": label for rung, label in RUNGS.items()})
     if FENCED in found:
         contest.keep("modes-fenced", found[FENCED])
-    rows: Rounds = {}
-    for rung, rounds in found.items():
-        for name in (OURS, PLAIN) if tls and rounds.keys() >= {OURS, PLAIN} else ():
-            rows[f"{rung}: {name}"] = {"seconds": next(iter(rounds[name].values()))}
-            rows[f"{rung}: {name}"] |= {n: rounds[name][n] for n in (contest.BUSY, contest.STOLEN)}
-    if rows:
-        contest.keep("failover-tls", rows)
 
 
 if __name__ == "__main__":

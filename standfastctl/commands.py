@@ -182,8 +182,7 @@ def demo(_: Context, down: bool = False) -> int:
     """
     from standfastctl.drills import demo
 
-    code = demo.main(["--down"] if down else [])
-    return 0 if code == 3 else code  # 3: a failover was slow on this machine, and nothing is lost
+    return demo.main(["--down"] if down else [])
 
 
 @command(Group.SET_UP, exits={0: "the machines are ready", 1: "a check failed"})

@@ -93,7 +93,7 @@ def clock(it: Ground, planned: Planned) -> None:
             it.run(host, "systemctl start --no-block kafka")
 
             def held() -> bool:
-                return "waits until it is set" in hosts.journal(
+                return "waiting until it is set" in hosts.journal(
                     it.cluster, host, "kafka.service", began
                 )
 

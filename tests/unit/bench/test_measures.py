@@ -64,9 +64,9 @@ def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
     page.touch()
     contest.keep("a", {"ours": {"s": [1, 3], "t": [5]}, "theirs": {"s": [8]}}, root=tmp_path)
     contest.keep("b", {"ours": {"t": [4]}}, root=tmp_path)
-    contest.publish_summary("all", {"a": "A", "b": "B", "never": "C"}, "t", tmp_path)
+    contest.publish_summary("all", {"a": "A", "b": "B", "never": "C"}, tmp_path)
     rows = [line.split("|")[2:-1] for line in page.read_text().splitlines() if line[:3] == "| ["]
-    assert rows == [[" 2 (1 to 3) n=2 ", " 8 n=1 ", " 5 n=1 "], [" 4 n=1 ", "  ", "  "]]
+    assert rows == [[" 2 (1 to 3) n=2 ", " 8 n=1 "], [" 4 n=1 ", "  "]]
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
     [
         (["commit abc", OURS], {}),
         ([KRAFT, OURS], {"modes-broker": [OURS, KRAFT]}),
-        (["commit abc", OURS, PLAIN, DEFAULTS], {"failover-broker": [OURS, PLAIN, DEFAULTS]}),
+        ([OURS, PLAIN, DEFAULTS], {}),
     ],
 )
 def test_a_row_is_kept_only_with_all_of_its_tables_contestants(monkeypatch, measured, tables):
@@ -82,7 +82,7 @@ def test_a_row_is_kept_only_with_all_of_its_tables_contestants(monkeypatch, meas
     monkeypatch.setattr(contest, "keep", lambda name, found, *_: kept.update({name: list(found)}))
     monkeypatch.setattr(contest, "publish_summary", lambda *_, **__: None)
     one = {"s": [1.0], contest.BUSY: [1.0], contest.STOLEN: [0.0]}
-    failover.publish({"broker": dict.fromkeys(measured, one)}, tls=False)
+    failover.publish({"broker": dict.fromkeys(measured, one)})
     assert kept == tables
 
 
