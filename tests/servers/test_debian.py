@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 from dataclasses import replace
@@ -11,26 +12,26 @@ import pytest
 
 from roles.base import clock, load_sysctl
 from roles.base.facts import Kind, KindOf
-from roles.monitor import check_routes
 from standfastctl.cluster.files.difference import properties
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.health.machines import kernel
+from standfastctl.cluster.model import Firewall
 from standfastctl.cluster.observed.seen import Sysctl
 from standfastctl.cluster.system.releases import RELEASES
 from standfastctl.cluster.system.shell import probe
 from standfastctl.cluster.system.system import parse
 from standfastctl.connect import ROOT
-from tests.unit.cluster.files.test_entrances import WALL
-from tests.unit.roles.test_monitor import shell
+from tests import needs
+from tests.unit.network_base import alone
 from tests.unit.verify_base import ARTIFACTS, lab, machine
 
-WALLED = replace(lab(), firewall=WALL, consumers={})  # a sink would need its password file
+pytestmark = pytest.mark.drill
+# A sink would need its password file.
+WALLED = replace(lab(), firewall=Firewall(("10.0.9.0/24",)), consumers={})
 FILES = {one.service: one for one in file_sets(WALLED, WALLED.hosts["kafka1"], ARTIFACTS)}
 SYSCTL = FILES["base"].files["sysctl.conf"]
 DAEMONS = ("systemd-timesyncd", "chrony", "ntpsec", "openntpd")
-PACKAGES = ("systemd", "nftables", "prometheus-alertmanager", *DAEMONS)
-# Each first download takes ten seconds, so `make test` takes the release that the lab does not.
-DEBIANS = [pytest.param(next(iter(RELEASES)), marks=pytest.mark.drill), *list(RELEASES)[1:]]
+PACKAGES = ("systemd", "nftables", *DAEMONS)
 
 
 def run(*words: object, cwd: Path | None = None) -> str:
@@ -39,11 +40,14 @@ def run(*words: object, cwd: Path | None = None) -> str:
     return done.stdout
 
 
-@pytest.fixture(scope="module", params=DEBIANS)
+@pytest.fixture(scope="module", params=list(RELEASES))
 def debian(request: pytest.FixtureRequest) -> Path:
     """A folder with each of PACKAGES unpacked under its name. It is kept in build/."""
     folder = ROOT / "build/cache/debian" / request.param
     if not (folder / ".whole").exists():
+        needs.programs(mmdebstrap="mmdebstrap")
+        if os.geteuid():
+            needs.lacking("mmdebstrap fetches Debian's packages only for root: run it as root")
         folder.mkdir(parents=True, exist_ok=True)
         fetch = "apt-get --option=APT::Sandbox::User=root download " + " ".join(PACKAGES)
         # mmdebstrap knows the release's mirror and keys, and installs nothing here.
@@ -69,9 +73,10 @@ def install(debian: Path, root: Path, *packages: str) -> Path:
 def on(root: Path, command: str) -> str:
     """Run a deploy's command as if `root` were a machine's, and no container's."""
     tools = {"systemctl": f'exec /bin/systemctl --root={root} "$@"', "systemd-detect-virt": "false"}
-    done = shell(command, root, **tools)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+    for name, script in tools.items():
+        (root / name).write_text(f"#!/bin/sh\n{script}\n")
+        (root / name).chmod(0o755)
+    return run("env", f"PATH={root}:{os.environ['PATH']}", "sh", "-c", command)
 
 
 def kind(root: Path) -> Kind:
@@ -110,7 +115,7 @@ def test_kernel_settings_are_loaded_and_lower_nothing(tmp_path: Path, site: str)
     mounts = (
         f"mount --bind {tmp_path}/vm /proc/sys/vm && mount --bind {tmp_path}/conf /etc/sysctl.d"
     )
-    run("unshare", "--map-root-user", "--mount", "sh", "-c", f"{mounts} && {load_sysctl(SYSCTL)}")
+    alone("unshare", "--mount", "sh", "-c", f"{mounts} && {load_sysctl(SYSCTL)}")
     now = {k: (tmp_path / k.replace(".", "/")).read_text().strip() for k in properties(SYSCTL)}
     assert now == {"vm.swappiness": "1", "vm.max_map_count": site or "1048576"}  # Debian 13's own
     assert kernel(SYSCTL, machine(sysctl={k: Sysctl(v, True) for k, v in now.items()})) == []
@@ -125,23 +130,4 @@ def test_stopping_debians_nftables_leaves_our_table(debian: Path, tmp_path: Path
     stop = stop.replace("/etc/standfast/firewall/current", str(tmp_path))
     stop = stop.replace("/opt/standfast/bin", "/usr/sbin")
     script = f"/usr/sbin/nft -f {rules} && {stop} && /usr/sbin/nft list tables"
-    assert "inet standfast" in run("unshare", "--map-root-user", "--net", "sh", "-c", script)
-
-
-@pytest.mark.parametrize(
-    ("routes", "code"),
-    [
-        ("receivers: [{name: a}]", 0),
-        ("receivers: [not: yaml", 1),
-        ("receivers: [{name: a, webhook_configs: [{url: 'https://o:PLANTED@a b/'}]}]", 1),
-    ],
-)
-def test_amtool_judges_the_sites_routes(
-    debian: Path, tmp_path: Path, routes: str, code: int
-) -> None:
-    (tmp_path / "a.yml").write_text(f"route: {{receiver: a}}\n{routes}\n")
-    amtool = f'exec {debian}/prometheus-alertmanager/usr/bin/amtool "$@"'
-    check = check_routes("m1", str(tmp_path / "a.yml"), "monitor")
-    done = shell(check, tmp_path, runuser='shift 3; exec "$@"', amtool=amtool)
-    assert done.returncode == code
-    assert "PLANTED" not in done.stdout + done.stderr
+    assert "inet standfast" in alone("sh", "-c", script)

@@ -9,9 +9,7 @@ import sys
 
 import pytest
 
-from tests.servers.test_two_controllers import BASH, HOSTS
-from tests.unit import inventory_base
-from tests.unit.ssh_base import Machine, make_key
+from tests.servers.ssh_hosts import BASH, HOSTS, three
 
 START = """
 import pyinfra_cli, sys
@@ -43,20 +41,7 @@ deploy("Marks")(lambda: mark(name="Leave a mark"))()
 @pytest.fixture
 def start(tmp_path):
     """Start the deploy. Keyword arguments are its environment; `answer` gives it a terminal."""
-    make_key(tmp_path / "id")
-    with contextlib.ExitStack() as stack:
-        machines = {n: stack.enter_context(Machine(tmp_path / n, tmp_path / "id")) for n in HOSTS}
-        config, known = tmp_path / "ssh_config", tmp_path / "known_hosts"
-        config.write_text(
-            f"Host kafka*\n  HostName 127.0.0.1\n  IdentityFile {tmp_path / 'id'}\n"
-            + "".join(f"Host {name}\n  Port {one.port}\n" for name, one in machines.items())
-        )
-        known.write_text("".join(f"[127.0.0.1]:{m.port} {m.public}\n" for m in machines.values()))
-        for machine in machines.values():
-            machine.program("bash", BASH)
-        ssh = f"ssh: {{config: {config}, known_hosts: {known}}}"
-        less = "{witnesses: REMOVED, consumers: {mine: REMOVED}}"
-        inventory = inventory_base.write(tmp_path, ssh, less)
+    with three(tmp_path, bash=BASH) as (inventory, _), contextlib.ExitStack() as stack:
         (tmp_path / "small.py").write_text(DEPLOY)
         own = {"INVENTORY": str(inventory), "STANDFAST_PROJECT": str(tmp_path)}
 

@@ -1,13 +1,8 @@
-"""The sink in PostgreSQL, on a server of its own.
-
-A machine without one skips these; tests/lab/test_postgresql.py runs them in any case.
-"""
+"""The sink in PostgreSQL, on a server of its own."""
 
 import json
 import os
 import socket
-import subprocess
-import tempfile
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -28,7 +23,6 @@ from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure
 from standfast.records import LONGEST_FEED, Record
 from standfastctl.cluster.files import readback
-from tests.unit.standfast.collector.collect.test_config import GOOD
 from tests.unit.standfast.collector.sinks.sinks_base import (
     FORWARDED,
     FORWARDED_MARKED,
@@ -38,30 +32,12 @@ from tests.unit.standfast.collector.sinks.sinks_base import (
     version_1,
 )
 
-NOBODY = 65534  # PostgreSQL does not run as root
 Connect = dict[str, Any]
 
 
 @pytest.fixture(scope="module")
-def server() -> Iterator[Connect]:
-    """Where a PostgreSQL answers that is ours alone."""
-    programs = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    if not programs:
-        pytest.skip("no PostgreSQL on this machine: tests/lab runs these")
-    user = NOBODY if os.geteuid() == 0 else None
-    with tempfile.TemporaryDirectory(prefix="pg-", ignore_cleanup_errors=True) as folder:
-        if user:
-            os.chown(folder, user, user)
-
-        def run(program: str, *arguments: str) -> None:
-            command = [programs[-1].with_name(program), "-D", f"{folder}/data", *arguments]
-            subprocess.run(command, user=user, check=True, stdout=subprocess.DEVNULL, cwd=folder)
-
-        run("initdb", "-A", "trust", "-U", "standfast", "--no-sync", "-E", "UTF8", "--locale=C")
-        options = f"-c listen_addresses= -c fsync=off -k {folder}"
-        run("pg_ctl", "-w", "-t", "60", "-l", f"{folder}/log", "-o", options, "start")
-        yield {"host": folder, "port": 5432, "user": "standfast"}
-        run("pg_ctl", "-m", "immediate", "stop")
+def server(postgresql) -> Connect:
+    return {"host": str(postgresql[0]), "port": postgresql[1], "user": "standfast"}
 
 
 @pytest.fixture
@@ -267,7 +243,15 @@ def test_two_collectors_that_write_the_same_record_store_it_once(
     other.close()
 
 
-TOML = GOOD.partition("consumer =")[0]
+TOML = """
+name = "collector"
+group = "collector"
+instance = "kafka1"
+topics = ["trades"]
+dead_letter = "trades.dead-letter"
+bootstrap = ["127.0.0.1:1"]
+state = "/tmp"
+"""
 PASSWORD = r"pa:ss\word"
 LOCKED = "local all guest scram-sha-256\nhost all guest all scram-sha-256\n"
 

@@ -13,11 +13,12 @@ from typing import NamedTuple
 
 import pytest
 
+from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster, Firewall, Monitor, Ports, PostgresqlSink
 from standfastctl.queries.system import system
 from standfastctl.verify import preflight
-from tests.unit import inventory_base
-from tests.unit.ssh_base import Machine, acting_on, make_key
+from tests.servers.ssh_hosts import three
+from tests.unit.ssh_base import Machine, acting_on
 
 # A systemd that knows none of the units that it is asked for.
 SYSTEMCTL = """#!/bin/sh
@@ -47,49 +48,27 @@ class Lab(NamedTuple):
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
     """Three machines at 127.0.0.2 to 127.0.0.4, with ports that are free."""
-    make_key(tmp_path / "id")
     (tmp_path / "secret").write_text("hunter2\n")
-    config, known = tmp_path / "ssh_config", tmp_path / "known_hosts"
-    ssh = f"ssh: {{config: {config}, known_hosts: {known}}}"
-    less = (
-        "{witnesses: REMOVED, consumers: {mine: REMOVED}, promise: {disk: 1GB, bytes_per_day: 1MB}}"
-    )
-    cluster = inventory_base.loaded(tmp_path, ssh, less)
     with ExitStack() as stack:
         free = [stack.enter_context(socket.create_server(("127.0.0.2", 0))) for _ in range(4)]
-        ports = [one.getsockname()[1] for one in free]
-    cluster = replace(
-        cluster,
-        ports=Ports(*ports),
-        hosts={
-            n: replace(h, address=f"127.0.0.{h.broker_id + 1}") for n, h in cluster.hosts.items()
-        },
-        sinks={},
-        consumers={},
+        ports = Ports(*(one.getsockname()[1] for one in free))
+    monkeypatch.setattr(
+        preflight, "system", lambda c, name: system(c, name, f"{tmp_path / name}/root")
     )
-    with ExitStack() as stack:
-        machines = {
-            name: stack.enter_context(Machine(tmp_path / name, tmp_path / "id"))
-            for name in cluster.hosts
-        }
+    small = "promise: {disk: 1GB, bytes_per_day: 1MB}"
+    with three(tmp_path, small, systemctl=SYSTEMCTL) as (inventory, machines):
         for machine in machines.values():
-            machine.program("systemctl", SYSTEMCTL)
             for name, text in ROOT.items():
                 (path := machine.folder / "root" / name).parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(f"{text}\n")
                 path.chmod(0o755)
-        monkeypatch.setattr(
-            preflight, "system", lambda c, name: system(c, name, f"{tmp_path / name}/root")
-        )
-        config.write_text(
-            f"IdentityFile {tmp_path / 'id'}\n"
-            + "".join(
-                f"Host {n}\n  HostName 127.0.0.1\n  Port {m.port}\n" for n, m in machines.items()
-            )
-        )
-        known.write_text("".join(f"[127.0.0.1]:{m.port} {m.public}\n" for m in machines.values()))
-        stack.enter_context(acting_on(cluster))
-        yield Lab(cluster, machines)
+        cluster = load(inventory, tmp_path)
+        hosts = {
+            n: replace(h, address=f"127.0.0.{h.broker_id + 1}") for n, h in cluster.hosts.items()
+        }
+        cluster = replace(cluster, ports=ports, hosts=hosts, sinks={}, consumers={})
+        with acting_on(cluster):
+            yield Lab(cluster, machines)
 
 
 @pytest.fixture

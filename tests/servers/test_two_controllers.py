@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import subprocess
@@ -13,15 +12,8 @@ from pathlib import Path
 import pytest
 
 from standfastctl import connect
-from tests.unit import inventory_base
-from tests.unit.ssh_base import Machine, make_key
+from tests.servers.ssh_hosts import BASH, three
 
-HOSTS = ("kafka1", "kafka2", "kafka3")
-# Each machine has a /run of its own.
-BASH = """#!/bin/sh
-script=$(printf %s "$2" | sed "s#/run/standfast#$HOME/run#g"); shift 2
-exec /bin/bash -c "$script" "$@"
-"""
 HOLD = """
 import sys, connect
 from standfastctl.tasks.lock import Held, Lock
@@ -48,20 +40,8 @@ MADE = (".*", "build", "journal", "tests", "docs")  # what the commands need not
 @pytest.fixture
 def checkouts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[Path, Path]]:
     """Two, and one inventory of three machines that answer over SSH."""
-    make_key(tmp_path / "id")
-    with contextlib.ExitStack() as stack:
-        machines = {n: stack.enter_context(Machine(tmp_path / n, tmp_path / "id")) for n in HOSTS}
-        config, known = tmp_path / "ssh_config", tmp_path / "known_hosts"
-        config.write_text(
-            f"Host kafka*\n  HostName 127.0.0.1\n  IdentityFile {tmp_path / 'id'}\n"
-            + "".join(f"Host {name}\n  Port {one.port}\n" for name, one in machines.items())
-        )
-        known.write_text("".join(f"[127.0.0.1]:{m.port} {m.public}\n" for m in machines.values()))
-        for machine in machines.values():
-            machine.program("bash", BASH)
-        ssh = f"ssh: {{config: {config}, known_hosts: {known}}}"
-        less = "{witnesses: REMOVED, consumers: {mine: REMOVED}}"
-        monkeypatch.setenv("INVENTORY", str(inventory_base.write(tmp_path, ssh, less)))
+    with three(tmp_path, bash=BASH) as (inventory, _):
+        monkeypatch.setenv("INVENTORY", str(inventory))
         ignored = shutil.ignore_patterns(*MADE)
         for name in ("one", "other"):
             shutil.copytree(connect.ROOT, tmp_path / name, ignore=ignored)

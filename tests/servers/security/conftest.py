@@ -122,3 +122,21 @@ def sent(cluster: Cluster, topic: str, seconds: float = 20, by: Producer | None 
     except KafkaException as error:
         return str(error.args[0].name())
     return "no answer" if not told else told[0].name() if told[0] else ""
+
+
+def read(cluster: Cluster, topic: str, group: str) -> str:
+    """Why nothing can be read as a group; "" where something was."""
+    reader = clients.consumer(
+        {"auto.offset.reset": "earliest", "enable.auto.commit": "false"},
+        cluster.bootstrap.split(","),
+        group_id=group,
+    )
+    try:
+        reader.subscribe([topic])
+        message = reader.poll(20)
+        if message is None:
+            return "no answer"
+        error = message.error()
+        return str(error.name()) if error else ""
+    finally:
+        reader.close()

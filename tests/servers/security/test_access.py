@@ -24,25 +24,7 @@ from standfastctl.tasks.backup import tree
 from standfastctl.verify.strangers import SRVR, VERSIONS, kept_out, let_in
 from tests.drills.intruder import open_nodes
 from tests.servers.ensemble import Servers
-from tests.servers.security.conftest import PASSWORD, converge, mode, registered, sent
-
-
-def read(cluster: Cluster, topic: str, group: str) -> str:
-    """Why nothing can be read as a group; "" where something was."""
-    reader = clients.consumer(
-        {"auto.offset.reset": "earliest", "enable.auto.commit": "false"},
-        cluster.bootstrap.split(","),
-        group_id=group,
-    )
-    try:
-        reader.subscribe([topic])
-        message = reader.poll(20)
-        if message is None:
-            return "no answer"
-        error = message.error()
-        return str(error.name()) if error else ""
-    finally:
-        reader.close()
+from tests.servers.security.conftest import PASSWORD, converge, mode, read, registered, sent
 
 
 def test_an_application_may_do_what_its_entry_says_and_nothing_else(

@@ -30,8 +30,7 @@ from standfastctl.cluster.security.grants import grants
 from standfastctl.connect import authority
 from standfastctl.drills.wait import wait_until
 from tests.servers.ensemble import Servers
-from tests.servers.security.conftest import converge, sent
-from tests.servers.security.test_access import read
+from tests.servers.security.conftest import converge, read, sent
 
 TOPIC, GROUP = "TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"
 ENTRIES = (
