@@ -32,7 +32,11 @@ from standfastctl.queries import ask
 T = TypeVar("T")
 ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")
-QUICK = ("-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto")
+QUICK = (
+    "-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
+    "-XX:-BytecodeVerificationRemote",  # the jars are pinned by their checksums
+    "-XX:+IgnoreUnrecognizedVMOptions",  # that one is deprecated
+)  # fmt: skip
 LOG4J = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"  # Kafka 3.9's
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 PATIENCE = 60.0  # seconds, on a machine with much else to do

@@ -31,6 +31,7 @@ from standfastctl.tasks.recovery.modes import MODES
 from tests.servers import kraft
 from tests.servers.ensemble import until
 
+pytestmark = pytest.mark.drill
 A, B, C = "kafka1", "witness1", "witness2"
 FILE = "controller.properties"
 
@@ -141,7 +142,6 @@ def test_a_controller_that_is_formatted_later_catches_up(machines: Machines) -> 
         assert log.end and not log.fault, "what kill -9 leaves is no damage"
 
 
-@pytest.mark.drill
 @pytest.mark.parametrize("gated", [True, False], ids=["with the gate", "control"])
 def test_a_damaged_controller_that_votes_loses_a_committed_change(
     machines: Machines, gated: bool
@@ -170,7 +170,6 @@ def test_a_damaged_controller_that_votes_loses_a_committed_change(
     assert list(servers.folder.glob(f"{B}/damaged/*/{FOLDER}/*.log"))
 
 
-@pytest.mark.drill
 def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(
     machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -85,6 +85,7 @@ def test_the_rules_are_replaced_whole_and_leave_those_of_others(
     assert "tcp dport 1 drop" in loaded
 
 
+@pytest.mark.drill
 def test_a_drill_may_cut_a_machine_off_beside_them_and_let_it_in_again(walled: Cluster) -> None:
     """A cut is a table of its own, loaded and taken away while these rules stay."""
     own, machine = (walled.machines[name].address for name in ("kafka1", "kafka2"))

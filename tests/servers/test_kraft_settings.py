@@ -65,6 +65,7 @@ def test_the_controller_denies_what_a_broker_forwards_for_an_application(secured
     assert refusal(client.create_topics([NewTopic("own")])) == KafkaError.TOPIC_AUTHORIZATION_FAILED
 
 
+@pytest.mark.drill
 def test_a_broker_gives_a_slow_tls_handshake_more_time(tmp_path):
     cluster = kraft.cluster(authority=tmp_path / "authority", settings={}, number=1)
     address, port = cluster.voter_addresses["kafka1"].split(":")
@@ -80,6 +81,7 @@ def test_a_broker_gives_a_slow_tls_handshake_more_time(tmp_path):
         kraft.until(impatient)
 
 
+@pytest.mark.drill
 def test_a_controller_gives_slow_voters_a_second_to_answer(tmp_path):
     """With less, controllers that are short of CPU may not finish an election."""
     cluster = kraft.cluster(controllers=3, settings={}, number=2)

@@ -45,6 +45,7 @@ from standfastctl.tasks.migration import compare, leave
 from tests.servers import ensemble, kraft
 from tests.servers.ensemble import PATIENCE, eventually, until
 
+pytestmark = pytest.mark.drill
 HOST, BROKER = "kafka1", "broker-kafka1"
 WAITING, COPY, FINAL = (Migrating(p) for p in (Phase.CONTROLLERS, Phase.COPY, Phase.FINAL))
 SUBJECT = "CN=a b+c,OU=applications,O=lab"  # ZooKeeper has it percent-encoded

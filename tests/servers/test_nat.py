@@ -54,6 +54,7 @@ assert not list(network.NAMESPACES.iterdir())
 """
 
 
+@pytest.mark.drill
 def test_a_client_behind_it_reaches_the_external_addresses_alone(tmp_path: Path) -> None:
     (inventory := tmp_path / "nat.yml").write_text(INVENTORY)
     expected = {

@@ -12,6 +12,8 @@ from standfastctl.archives import archive, artifacts, pytree
 from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.model import Script
 
+pytestmark = pytest.mark.drill
+
 
 def _wheel(folder: Path, name: str, version: str, *needs: str, kind: str = "py3-none-any") -> str:
     """A wheel of one module that names its kind; its line in a requirements file with a hash."""

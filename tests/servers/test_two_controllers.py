@@ -90,6 +90,7 @@ def test_a_deploy_goes_on_only_if_its_lock_outlasts_the_question(kept, checkouts
     assert (deploy.returncode, "the lock was lost" in said) == ((0, False) if kept else (1, True))
 
 
+@pytest.mark.drill
 def test_a_deploy_whose_question_gets_no_answer_names_the_way_without_it(checkouts):
     one, _ = checkouts
     (one / "asks.py").write_text(ASKS.format("send(*words)"))

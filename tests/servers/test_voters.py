@@ -75,6 +75,7 @@ def take(ensemble: Ensemble, now: Cluster, then: Cluster) -> None:
     assert all(health.membership(then, name, of) == [] for name, of in voters(then).items())
 
 
+@pytest.mark.drill
 def test_a_voter_moves_and_no_acknowledged_change_is_lost(ensemble: Ensemble) -> None:
     everybody = local(lab())
     three = replace(everybody, witnesses={})

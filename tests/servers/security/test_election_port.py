@@ -32,6 +32,7 @@ def voting(tmp_path):
     ensemble.stop("kafka1")
 
 
+@pytest.mark.drill
 def test_a_slow_reload_of_the_truststore_does_not_bring_the_old_key_back(voting, tmp_path):
     host, folder = voting.hosts["kafka1"], tmp_path / "identity/kafka1"
     own = folder / "zookeeper" / OWN

@@ -27,8 +27,14 @@ from standfastctl.drills.wait import wait_until
 from standfastctl.tasks import lock
 from standfastctl.tasks.identity import certs, look, renew, succession
 from tests.servers.ensemble import Servers
-from tests.servers.security.conftest import PATIENCE, mode, registered, sent
+from tests.servers.security.conftest import PATIENCE, QUICK, mode, registered, sent, serve
 from tests.unit.company_base import company
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    """Servers of this file's own: it changes their authority, and kills the broker."""
+    yield from serve(tmp_path_factory.mktemp("renewal"), QUICK, number=2)
 
 
 @pytest.fixture
@@ -101,6 +107,7 @@ def test_another_folder_renews_nothing(
     assert mode(secured)
 
 
+@pytest.mark.drill
 def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
     running: tuple[Servers, Cluster],
     secured: Cluster,
@@ -136,7 +143,8 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
     )
 
 
-@pytest.mark.parametrize("whose", [pytest.param("its own", marks=pytest.mark.drill), "a company's"])
+@pytest.mark.drill
+@pytest.mark.parametrize("whose", ["its own", "a company's"])
 def test_other_authorities_take_over_and_the_old_count_no_more(
     running: tuple[Servers, Cluster],
     secured: Cluster,
