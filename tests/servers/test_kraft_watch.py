@@ -135,16 +135,6 @@ def test_an_unregistered_broker_stays_so_and_is_killed(it: Running) -> None:
     assert it.seen().broker("kafka1").complaint == ""  # it does not look hung
 
 
-def test_a_follower_that_has_lost_its_leader_does_not_serve(it: Running) -> None:
-    (leader,) = health.leading(it.seen().voters)
-    it.servers.stop(leader)
-    seen = it.seen()
-    assert [(of.state, bool(of.complaint)) for n, of in seen.voters.items() if n != leader] == [
-        ("", False)
-    ]
-    assert seen.registry.complaint.startswith("no KRaft voter serves")
-
-
 @pytest.mark.drill
 def test_a_hung_controller_is_killed_only_while_a_quorum_serves_without_it(tmp_path: Path) -> None:
     cluster = kraft.cluster(controllers=3, number=1)

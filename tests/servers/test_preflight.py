@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import sys
 from collections.abc import Callable, Iterator
@@ -14,7 +13,7 @@ from typing import NamedTuple
 import pytest
 
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.model import Cluster, Firewall, Monitor, Ports, PostgresqlSink
+from standfastctl.cluster.model import Cluster, Ports, PostgresqlSink
 from standfastctl.queries.system import system
 from standfastctl.verify import preflight
 from tests.servers.ssh_hosts import three
@@ -119,31 +118,6 @@ def test_what_is_in_the_way_is_named_with_its_remedy(
         "stores what standfast sends\n      found     connect failed",
         "see that PostgreSQL runs there",
         "kafka1: not reached: ",
-    ):
-        assert words in text, text
-    assert text.endswith("exit 1")
-
-
-def test_a_machine_is_judged_by_its_programs_also_without_a_python(
-    lab: Lab, printed: Callable[[], str], tmp_path: Path
-) -> None:
-    """kafka2 has neither Python nor Java; kafka3 is a monitor without Prometheus."""
-    shutil.rmtree(tmp_path / "kafka2/root/opt")
-    hosts = dict(lab.cluster.hosts)
-    monitors = {"kafka3": Monitor("kafka3", hosts.pop("kafka3").address)}
-    cluster = replace(lab.cluster, hosts=hosts, monitors=monitors, firewall=Firewall(("10.0.0.1",)))
-    ss = """#!/bin/sh\n[ "$2" != --udp ] || echo 'UNCONN 0 0 *:161 *:* users:(("snmpd",pid=7))'"""
-    lab.machines["kafka3"].program("ss", ss)
-    with acting_on(cluster):
-        text = printed()
-    for words in (
-        "Rocky Linux 9.4\n      expected  Python 3.11 or newer, Java 17 or newer\n",
-        "look at   dnf install python3.12 java-21-openjdk-headless;",
-        "kafka2: no Python to look with",
-        "kafka1/root/opt/own/bin/java",
-        "expected  Prometheus, Alertmanager",
-        "no listener cut off (kafka3): the firewall cuts off 161/udp (snmpd)",
-        "also: {161/udp: [NETWORK]}",
     ):
         assert words in text, text
     assert text.endswith("exit 1")

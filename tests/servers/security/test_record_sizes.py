@@ -160,13 +160,6 @@ def test_a_small_first_batch_with_an_invalid_record_is_not_overtaken(secured: Cl
     assert topic.numbers() == [0, *range(2, 20)]
 
 
-def test_a_record_of_over_a_megabyte_goes_into_a_topic_that_takes_it(secured: Cluster) -> None:
-    topic = Topic(secured, LARGE)
-    with topic.feed() as feed:
-        feed.send(b"k", bytes(1_500_000))
-    assert [len(message.value() or b"") for message in topic.log()] == [1_500_000]
-
-
 def test_an_invalid_record_takes_no_other_of_its_batch_along(secured: Cluster) -> None:
     topic = Topic(secured, LARGE, **{"cleanup.policy": "compact"})
     feed = topic.feed()

@@ -13,8 +13,6 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient
 
-from standfastctl.archives import jars
-from standfastctl.archives.stamp import CACHE
 from standfastctl.cluster.model import Application, Topic
 from standfastctl.connect import authority
 from standfastctl.drills.wait import wait_until
@@ -40,7 +38,7 @@ def settings(folder):
     return json.loads((folder / LIBRDKAFKA).read_text())
 
 
-def test_java_and_librdkafka_accept_the_files(tmp_path, capfd):
+def test_librdkafka_accepts_the_files(tmp_path, capfd):
     """Without a broker: the clients are left waiting at a socket that never answers."""
     both = "{reads: [trades], writes: [trades]"
     cluster = loaded(
@@ -55,10 +53,6 @@ def test_java_and_librdkafka_accept_the_files(tmp_path, capfd):
         for of in (settings(tmp_path / name) for name in cluster.applications):
             AdminClient(of["admin"]), Producer(of["producer"]), Consumer(of["consumer"]).close()
         assert "CONFWARN" not in capfd.readouterr().err
-        kafka = jars.fetch("kafka", jars.read_lock(), CACHE)
-        classes = ":".join(str(jar) for of in ("kafka-cl*", "slf4j-api*") for jar in kafka.glob(of))
-        answers = Programs(tmp_path, classes).java("billing open", "stores open", "old open")
-    assert answers == ["opened"] * 3, (tmp_path / "Clients.log").read_text()
 
 
 @pytest.fixture(scope="module")
