@@ -1,11 +1,13 @@
 #!/bin/sh
 # Installs the Debian packages that this machine lacks, by apt.
 # Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium, kcat, vde; default: the first three
+#        sh setup.sh servers   what `make test` needs. Without root it names what is missing, and fails only for Java, Python and ssh
 set -eu
 
 say() { echo "standfast: $*" >&2; }
 
 [ $# -gt 0 ] || set -- control lab java
+case " $* " in *" servers "*) set -- "$@" control java ;; esac
 needs=" $* "
 needed() { case $needs in *" $1 "*) ;; *) return 1 ;; esac; }
 
@@ -26,6 +28,12 @@ lab losetup mount
 lab nsenter util-linux
 lab ssh openssh-client
 lab openssl openssl
+servers openssl openssl
+servers ip iproute2
+servers nft nftables
+servers unshare util-linux
+servers curl curl
+servers gpg gnupg
 java java default-jre-headless
 maven mvn maven
 chromium chromium chromium
@@ -36,17 +44,49 @@ PACKAGES
 )
 ! needed control || "${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
 ! needed lab || [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
+! needed servers || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || missing="$missing postgresql"
 missing=$(echo $missing)
-[ -n "$missing" ] || exit 0
 
-[ "$(id -u)" = 0 ] || { say "this machine lacks: $missing. Install them: sudo apt-get install $missing"; exit 2; }
-command -v apt-get >/dev/null || { say "this machine lacks: $missing, and has no apt-get: install them by hand"; exit 2; }
-say "installing $missing"
-log=$(mktemp)
-if ! { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends $missing; } >"$log" 2>&1
-then
-    tail -n 5 "$log" >&2
-    say "apt-get could not install $missing (the whole log: $log)"
-    exit 1
+install() {
+    say "installing $missing"
+    log=$(mktemp)
+    if ! { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends $missing; } >"$log" 2>&1
+    then
+        tail -n 5 "$log" >&2
+        say "apt-get could not install $missing (the whole log: $log)"
+        exit 1
+    fi
+    rm -f "$log"
+}
+
+# Says $1, and fails unless only some tests need what is missing.
+cannot_install() {
+    say "this machine lacks: $missing$1"
+    { needed servers && ! needed lab; } || exit 2
+    case " $missing" in *" python3"* | *" default-jre-headless"* | *" openssh-client"*) exit 2 ;; esac
+    say "going on: the tests that need them are skipped"
+}
+
+# Out of Debian's package, which is not installed: that needs no root, and starts no Prometheus.
+promtool() (
+    get() { apt-get -qq download promtool || apt-get -qq download prometheus; }
+    mkdir -p "$1.d" && cd "$1.d" && { get || { apt-get -qq update && get; }; } &&
+        dpkg-deb --fsys-tarfile ./*.deb | tar -x ./usr/bin/promtool && mv usr/bin/promtool ..
+)
+
+if [ -z "$missing" ]; then
+    :
+elif ! command -v apt-get >/dev/null; then
+    cannot_install ", and has no apt-get: install them by hand"
+elif [ "$(id -u)" != 0 ]; then
+    cannot_install ". Install them: sudo apt-get install $missing"
+else
+    install
 fi
-rm -f "$log"
+
+tool=$(dirname "$0")/build/promtool
+if needed servers && [ ! -x "$tool" ]; then
+    promtool "$tool" >/dev/null 2>&1 ||
+        say "apt-get could not download promtool, so the alert rules' tests are skipped: run sudo apt-get update, or copy a promtool to $tool"
+    rm -rf "$tool.d"
+fi

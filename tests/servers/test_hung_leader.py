@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from standfastctl.cluster.model import Security
 from standfastctl.drills.wait import wait_until
+from tests import needs
 from tests.servers.ensemble import Ensemble, local
 from tests.unit.verify_base import lab
 
@@ -19,6 +20,7 @@ ANY_ADDRESS = {"ssl.quorum.hostnameVerification": "false"}
 
 def test_a_follower_votes_while_its_connection_to_the_hung_leader_is_still_closing(tmp_path):
     """Java's close() of a TLS socket waits for the peer, for one more read timeout."""
+    needs.programs(ss="iproute2")
     whole = local(lab())
     cluster = replace(
         whole, hosts=dict(list(whole.hosts.items())[:2]), witnesses={}, monitors={},

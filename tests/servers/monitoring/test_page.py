@@ -15,6 +15,7 @@ from standfast.host.page import draw
 from standfast.host.page.serve import Server
 from standfastctl.connect import ROOT
 from standfastctl.drills.wait import LONG, wait_until
+from tests import needs
 from tests.servers.monitoring.browser import Browser, chromium
 from tests.unit.page_base import CONFIG, sight
 
@@ -44,6 +45,7 @@ NAMED = {"heading", "link", "image", "table", "region", "columnheader", "rowhead
 
 @pytest.fixture(scope="module")
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
+    needs.programs(chromium="chromium")
     with chromium(tmp_path_factory.mktemp("chromium")) as it:
         yield it
 

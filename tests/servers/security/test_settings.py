@@ -18,6 +18,7 @@ from standfastctl.connect import authority
 from standfastctl.drills.wait import wait_until
 from standfastctl.tasks.identity import handout
 from standfastctl.tasks.identity.settings import LIBRDKAFKA
+from tests import needs
 from tests.drills.programs import TOPIC, Programs, assert_counted_once, kafka_4, with_stores
 from tests.servers.security.conftest import PATIENCE, QUICK, converge, serve
 from tests.unit.inventory_base import loaded
@@ -80,6 +81,7 @@ def served(tmp_path_factory):
 @pytest.fixture(scope="module")
 def programs(served, tmp_path_factory):
     """The folders of that broker's applications."""
+    needs.programs(kcat="kcat")
     copies(served[1], elsewhere := tmp_path_factory.mktemp("elsewhere"))
     return Programs(elsewhere, kafka_4())
 
