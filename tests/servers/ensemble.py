@@ -34,8 +34,7 @@ ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")
 QUICK = (
     "-Xmx64M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
-    "-XX:-BytecodeVerificationRemote",  # the jars are pinned by their checksums
-    "-XX:+IgnoreUnrecognizedVMOptions",  # that one is deprecated
+    "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",  # the jars are pinned
 )  # fmt: skip
 LOG4J = f"-Dlog4j.configuration=file:{ROOT}/templates/kafka/log4j.properties.j2"  # Kafka 3.9's
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"

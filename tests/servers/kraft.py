@@ -9,6 +9,7 @@ own, with the settings that Standfast renders for them.
 from __future__ import annotations
 
 import base64
+import os
 import re
 import shutil
 import subprocess
@@ -178,7 +179,8 @@ class Servers(Processes):
         command += [f"--config={properties}", f"--cluster-id={self.cluster_id}"]
         command += [f"--release-version={METADATA_VERSION}"]
         command += [f"--feature={feature}={level}" for feature, level in FEATURES.items()]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+        env = {**os.environ, "KAFKA_JVM_PERFORMANCE_OPTS": " ".join((*QUICK, "-Xmx256M"))}
+        done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
         assert done.returncode == 0, done.stdout + done.stderr
         shutil.copytree(data, first)
 
