@@ -1,17 +1,9 @@
-"""What a test needs of this machine. Without it the test is skipped; with CI=true it fails."""
+"""Skips a test for a program that this machine lacks. With CI=true conftest.py fails it then."""
 
 import os
 import shutil
 
 import pytest
-
-
-def lacking(reason):
-    """End the test. `reason` says what to install or do."""
-    __tracebackhide__ = True
-    if os.environ.get("CI") == "true":
-        pytest.fail(f"with CI=true no test is skipped: {reason}", pytrace=False)
-    pytest.skip(reason)
 
 
 def path():
@@ -24,4 +16,4 @@ def programs(**packages):
     __tracebackhide__ = True
     if missing := [name for name in packages if not shutil.which(name, path=path())]:
         install = " ".join(packages[name] for name in missing)
-        lacking(f"needs {', '.join(missing)}: sudo apt-get install {install}")
+        pytest.skip(f"needs {', '.join(missing)}: sudo apt-get install {install}")

@@ -38,7 +38,7 @@ def postgresql():
     """The folder and the port of a server of our own. Its certificate, own.crt, names 127.0.0.1."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
     if not found:
-        needs.lacking("needs PostgreSQL's server: sudo apt-get install postgresql")
+        pytest.skip("needs PostgreSQL's server: sudo apt-get install postgresql")
     needs.programs(openssl="openssl")
     user = NOBODY if os.geteuid() == 0 else None
     with socket.create_server(("127.0.0.1", 0)) as free:

@@ -15,19 +15,19 @@ from roles.base.facts import Kind, KindOf
 from standfastctl.cluster.files.difference import properties
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.health.machines import kernel
-from standfastctl.cluster.model import Firewall
 from standfastctl.cluster.observed.seen import Sysctl
 from standfastctl.cluster.system.releases import RELEASES
 from standfastctl.cluster.system.shell import probe
 from standfastctl.cluster.system.system import parse
 from standfastctl.connect import ROOT
 from tests import needs
+from tests.unit.files_base import WALL
 from tests.unit.network_base import alone
+from tests.unit.system_base import shell
 from tests.unit.verify_base import ARTIFACTS, lab, machine
 
 pytestmark = pytest.mark.drill
-# A sink would need its password file.
-WALLED = replace(lab(), firewall=Firewall(("10.0.9.0/24",)), consumers={})
+WALLED = replace(lab(), firewall=WALL, consumers={})  # a sink would need its password file
 FILES = {one.service: one for one in file_sets(WALLED, WALLED.hosts["kafka1"], ARTIFACTS)}
 SYSCTL = FILES["base"].files["sysctl.conf"]
 DAEMONS = ("systemd-timesyncd", "chrony", "ntpsec", "openntpd")
@@ -47,7 +47,7 @@ def debian(request: pytest.FixtureRequest) -> Path:
     if not (folder / ".whole").exists():
         needs.programs(mmdebstrap="mmdebstrap")
         if os.geteuid():
-            needs.lacking("mmdebstrap fetches Debian's packages only for root: run it as root")
+            pytest.skip("mmdebstrap fetches Debian's packages only for root: run it as root")
         folder.mkdir(parents=True, exist_ok=True)
         fetch = "apt-get --option=APT::Sandbox::User=root download " + " ".join(PACKAGES)
         # mmdebstrap knows the release's mirror and keys, and installs nothing here.
@@ -73,10 +73,9 @@ def install(debian: Path, root: Path, *packages: str) -> Path:
 def on(root: Path, command: str) -> str:
     """Run a deploy's command as if `root` were a machine's, and no container's."""
     tools = {"systemctl": f'exec /bin/systemctl --root={root} "$@"', "systemd-detect-virt": "false"}
-    for name, script in tools.items():
-        (root / name).write_text(f"#!/bin/sh\n{script}\n")
-        (root / name).chmod(0o755)
-    return run("env", f"PATH={root}:{os.environ['PATH']}", "sh", "-c", command)
+    done = shell(command, root, **tools)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
 
 
 def kind(root: Path) -> Kind:

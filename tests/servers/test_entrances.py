@@ -8,25 +8,13 @@ from pathlib import Path
 import pytest
 
 from standfastctl.cluster.files.entrances import admitted, entrances
-from standfastctl.cluster.files.render import file_sets
-from standfastctl.cluster.model import Cluster, Firewall
+from standfastctl.cluster.model import Cluster
 from standfastctl.drills.faults import cuts
+from tests.unit.files_base import CLIENT, CONTROLLER, MONITOR, STRANGER, WALL, rules
 from tests.unit.network_base import alone, arrived, heard, reached
-from tests.unit.verify_base import ARTIFACTS, lab
+from tests.unit.verify_base import lab
 
 PORTS = (22, 2181, 2222, 2888, 3888, 5432, 9092, 9100)
-CONTROLLER, CLIENT, MONITOR, STRANGER = "10.0.9.4", "10.0.1.20", "10.0.8.5", "10.0.0.99"
-WALL = Firewall(
-    controllers=("10.0.9.0/24",),
-    clients=("10.0.1.0/24", "10.0.1.20"),  # one inside the other: nftables refuses such
-    ssh_ports=(22, 2222),
-    also={"9100": (MONITOR,), "161/udp": ("fd00::/64", MONITOR)},
-)
-
-
-def rules(cluster):
-    sets = file_sets(replace(cluster, consumers={}), cluster.hosts["kafka1"], ARTIFACTS)
-    return next(s for s in sets if s.service == "firewall").files["firewall.nft"]
 
 
 @pytest.fixture

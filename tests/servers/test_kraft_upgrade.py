@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from contextlib import closing
 from dataclasses import replace
-from unittest.mock import Mock, patch
+from unittest.mock import Mock
 
 import pytest
 from confluent_kafka import Consumer, Producer
@@ -21,6 +21,7 @@ from standfastctl.connect import ROOT
 from standfastctl.tasks.roll.finalize import finalize
 from tests.servers import kraft
 from tests.servers.ensemble import PATIENCE
+from tests.unit.cluster.plan.versions_base import NEW, running
 
 pytestmark = pytest.mark.drill
 OLDER = ROOT / "standfastctl/drills/older"
@@ -96,9 +97,8 @@ def test_the_way_back_is_open_until_the_version_is_raised(tmp_path, older):
             assert it.features() == before
 
         told = replace(it.cluster, controller=Controller(metadata_version="4.4"))
-        seen = Snapshot(0.0, {}, Registry(features=before), {}, TopicsSeen(), {})
-        with patch("standfastctl.tasks.roll.finalize.behind", return_value={}):  # no host to ask
-            assert finalize(told, seen, True, Mock()) == 0
+        seen = Snapshot(0.0, {}, Registry(features=before), {}, TopicsSeen(), running(NEW, "4.4"))
+        assert finalize(told, seen, True, Mock()) == 0
         assert it.features() == before | {FEATURE: LEVELS["4.4"]}
         it.passes_a_record()
 

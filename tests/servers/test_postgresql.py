@@ -23,6 +23,7 @@ from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure
 from standfast.records import LONGEST_FEED, Record
 from standfastctl.cluster.files import readback
+from tests.unit.standfast.collector.collect.collect_base import GOOD
 from tests.unit.standfast.collector.sinks.sinks_base import (
     FORWARDED,
     FORWARDED_MARKED,
@@ -243,15 +244,7 @@ def test_two_collectors_that_write_the_same_record_store_it_once(
     other.close()
 
 
-TOML = """
-name = "collector"
-group = "collector"
-instance = "kafka1"
-topics = ["trades"]
-dead_letter = "trades.dead-letter"
-bootstrap = ["127.0.0.1:1"]
-state = "/tmp"
-"""
+TOML = GOOD.partition("consumer =")[0]
 PASSWORD = r"pa:ss\word"
 LOCKED = "local all guest scram-sha-256\nhost all guest all scram-sha-256\n"
 

@@ -20,7 +20,6 @@ from standfastctl.cluster.files.templating import as_yaml
 from standfastctl.cluster.monitoring.agent import beans, metrics
 from standfastctl.cluster.monitoring.rules import RAISED, Alarm, alarms, rules
 from standfastctl.tasks.monitoring import scrape_config
-from tests import needs
 from tests.unit.verify_base import ARTIFACTS, lab
 
 PROMTOOL = connect.ROOT / "build/promtool"
@@ -32,7 +31,7 @@ MINUTES = 10
 def promtool(*words: object, given: str = "") -> str:
     """What it complains of; "" where it ends well."""
     if not PROMTOOL.exists():
-        needs.lacking("needs build/promtool: sh setup.sh servers")
+        pytest.skip("needs build/promtool: sh setup.sh servers")
     command = [str(word) for word in (PROMTOOL, *words)]
     done = subprocess.run(command, input=given, capture_output=True, text=True, timeout=300)
     return done.stdout + done.stderr if done.returncode else ""
