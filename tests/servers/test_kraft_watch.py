@@ -161,7 +161,7 @@ def test_a_hung_controller_is_killed_only_while_a_quorum_serves_without_it(tmp_p
             for one in (second, victim):
                 one.send_signal(signal.SIGSTOP)
             until(lambda: verdict_is_not("held"))
-            assert "0 other voters serve" in watch.action.reason
+            assert "0 other voters are serving" in watch.action.reason
             second.send_signal(signal.SIGCONT)
             until(lambda: verdict_is_not("hangs"))
             assert victim.wait(PATIENCE) == -signal.SIGKILL

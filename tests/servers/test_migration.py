@@ -200,7 +200,7 @@ def test_the_controller_copies_every_fact_and_zookeeper_takes_no_late_change(sit
         look(late)
         site.start_broker(COPY)
         compare.copied(site.cluster, PATIENCE)
-        with pytest.raises(Unknown, match="somebody else changed it first"):
+        with pytest.raises(Unknown, match="it was changed concurrently"):
             late.apply(Action("restore", "", STAND.topics))  # the controller would never see it
     after = site.in_kraft()
     assert (facts.lost(before, after), after.keys()) == ([], before.keys())

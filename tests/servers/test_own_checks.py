@@ -64,7 +64,7 @@ def test_a_check_runs_on_each_host_and_one_that_cannot_be_asked_never_passes(mad
         ("nothing is in the way", "kafka3"): "failed",
     }, results
     text = results["nothing is in the way", "kafka3"][1]
-    assert text.startswith("cannot be asked: kafka3: cannot be asked over SSH: ")
+    assert text.startswith("cannot be asked: kafka3: unreachable over SSH: ")
 
 
 def test_a_file_says_on_which_machines_and_a_check_without_a_host_is_the_clusters(

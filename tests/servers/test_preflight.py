@@ -114,7 +114,7 @@ def test_what_is_in_the_way_is_named_with_its_remedy(
         "ops may not use sudo without a password",
         "ops ALL=(ALL) NOPASSWD: ALL",
         f"127.0.0.4:{lab.cluster.ports.kafka}\n      expected  kafka.service",
-        "another program listens there; name another machine, or stop and remove it there",
+        "another program listens there; use another machine, or stop and remove it there",
         "stores what standfast sends\n      found     connect failed",
         "see that PostgreSQL runs there",
         "kafka1: not reached: ",

@@ -78,11 +78,13 @@ def test_it_follows_the_cluster_keeps_the_focus_and_says_when_it_is_old(browser:
         for _ in range(7):
             browser.press("Tab", 9)
             stops.append(browser.value("document.activeElement.id || document.activeElement.text"))
-        assert stops == ["What happened", "Hour", "Day", "Week", "Runbook", "live", "events"]
+        assert stops == ["Events", "Hour", "Day", "Week", "Runbook", "live", "events"]
         browser.press("End", 35)
         state[0] = "down"
         wait_until(lambda: browser.value("document.title").startswith("down"), LONG, "a new state")
         assert browser.value("document.querySelector('[aria-current]').innerText") == "down"
         assert browser.value("document.activeElement.scrollTop") > 0
         server.shutdown()
-    assert "This page is old" in browser.value("refresh().then(() => document.body.innerText)")
+    assert "This page is out of date" in browser.value(
+        "refresh().then(() => document.body.innerText)"
+    )

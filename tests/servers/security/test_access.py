@@ -199,7 +199,7 @@ def test_what_a_restore_makes_is_the_brokers_own(
     tree.write(at, {"/made/theirs": "1"}, identities.subject(secured.name, "kafka"))
     monkeypatch.setenv(clients.IDENTITY, str(running[0].folder / "identity" / name / "kafka"))
     tree.write(at, {"/made/theirs": "2"})
-    with pytest.raises(OSError, match="ZooKeeper cannot be asked"):
+    with pytest.raises(OSError, match="cannot query ZooKeeper"):
         tree.write(at, {"/made/mine": "2"})
 
 
@@ -222,7 +222,7 @@ def test_a_revoked_application_is_denied_everything_and_its_next_identity_is_not
 def test_a_broker_answers_our_own_requests_for_replicas_topic_ids_and_groups(secured):
     at, trades = [secured.bootstrap], ("trades", 0)
     reassignments.begin(at, {trades: questions.kafka_partitions(at[0], 10)["trades-0"].replicas})
-    with pytest.raises(OSError, match="does not move trades 0"):
+    with pytest.raises(OSError, match="refused to move trades 0"):
         reassignments.begin(at, {trades: (99,)})
     assert reassignments.under_way(at) == {}
     assert trades in reassignments.disk(at[0]).copies

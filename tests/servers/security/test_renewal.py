@@ -129,7 +129,7 @@ def test_one_command_helps_on_the_day_after_all_certificates_have_ended(
         with pytest.raises(OSError, match="certificate has expired"):
             question(secured)
     assert certs.main(as_json=False) == 1
-    assert "has ended: standfastctl renew" in capsys.readouterr().out
+    assert "has expired: standfastctl renew" in capsys.readouterr().out
     machine.clear()
     assert renew.main("all") == 0
     assert machine == [UNITS["probe"], "consumer-collector.service"]
