@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 
 import pytest
+
+from tests import needs
 
 ALONE = ("unshare", "--map-root-user", "--net")  # root in there, whoever runs the test
 # argv: the machine's address, the others' addresses, the rules, what to do.
@@ -97,9 +100,11 @@ def alone(*command: str) -> str:
     """What a command prints that runs as root in an empty network. Skips the test where this user
     may make none.
     """
+    needs.programs(unshare="util-linux", ip="iproute2", nft="nftables")
     if subprocess.run([*ALONE, "true"], capture_output=True).returncode:
-        pytest.skip("this user may not make a network of its own: run it as root")
-    done = subprocess.run([*ALONE, *command], capture_output=True, text=True, timeout=60)
+        pytest.skip("needs `unshare --map-root-user --net`: allow user namespaces, or be root")
+    env = {**os.environ, "PATH": needs.path()}
+    done = subprocess.run([*ALONE, *command], env=env, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

@@ -21,7 +21,9 @@ from standfastctl.tasks.maintenance import needs
 def apt(tmp_path: Path) -> dict[str, str]:
     """The environment of a real apt-get with package lists of its own, and no sources."""
     (tmp_path / "lists/partial").mkdir(parents=True)
+    (tmp_path / "status").touch()  # dpkg's locks lie beside it
     (tmp_path / "apt.conf").write_text(
+        f'Dir::State::status "{tmp_path}/status";\n'
         f'Dir::State::lists "{tmp_path}/lists"; Dir::Cache "{tmp_path}";\n'
         'Dir::Etc::sourcelist "/dev/null"; Dir::Etc::sourceparts "/dev/null";\n'
     )
@@ -55,7 +57,6 @@ def test_a_lock_that_stays_ends_with_who_has_it(apt: dict[str, str], tmp_path: P
 
 
 def test_a_lock_that_dpkg_meets_is_known_for_one(apt: dict[str, str], tmp_path: Path) -> None:
-    (tmp_path / "status").touch()
     command = f"dpkg --admindir={tmp_path} --log=/dev/null --force-not-root --force-bad-path"
     with (tmp_path / "lock-frontend").open("w") as lock:
         fcntl.lockf(lock, fcntl.LOCK_EX)

@@ -19,6 +19,7 @@ from standfast.relay.listener import listening
 from standfast.spool import keys
 from standfast.spool.state import read_state
 from standfastctl.paths import HOME
+from tests import needs
 from tests.unit.kafka_base import Kafka, until
 
 PAGE = (HOME / "docs/develop/relay.md").read_text("utf-8")
@@ -148,6 +149,7 @@ def start(folder):
 
 
 def test_the_pages_curl_example_gets_the_pages_answer(relay, kafka):
+    needs.programs(curl="curl")
     command = example("sh").replace("127.0.0.1:8470", relay.address)
     command = command.replace("curl", "curl --noproxy '*'")
     first, again = (
@@ -162,6 +164,7 @@ def test_the_pages_curl_example_gets_the_pages_answer(relay, kafka):
 
 
 def test_the_pages_curl_example_retries_whatever_went_wrong(folder):
+    needs.programs(curl="curl")
     command = example("sh").replace("curl", f"exec curl --noproxy '*' --unix-socket {folder}/s")
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     with subprocess.Popen(command, shell=True, **pipes) as curl, ExitStack() as stack:
@@ -178,8 +181,8 @@ def test_the_pages_curl_example_retries_whatever_went_wrong(folder):
         assert (curl.wait(20), curl.stdout.read().split()[-1]) == (0, b"200")
 
 
-@pytest.mark.skipif(not shutil.which("javac"), reason="needs a JDK")
 def test_the_pages_java_example_runs(relay, kafka, folder):
+    needs.programs(java="default-jre-headless")
     (folder / "Send.java").write_text(example("java").replace("127.0.0.1:8470", relay.address))
     command = ["java", "-XX:TieredStopAtLevel=1", "--source", "11", "Send.java"]
     receipt = json.loads(subprocess.check_output(command, cwd=folder, timeout=120))

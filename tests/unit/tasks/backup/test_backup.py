@@ -19,6 +19,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.connect import authority
 from standfastctl.tasks.backup import archive, backup, encrypt, tree
 from standfastctl.tasks.recovery import ensemble
+from tests import needs
 from tests.unit.inventory_base import loaded
 
 TREE = {"/cluster/id": {"id": "xyz"}, "/brokers/topics/trades": {}, "/config": "a text"}
@@ -165,6 +166,7 @@ def test_only_an_encrypted_backup_holds_the_authority(
 @pytest.fixture
 def gpg(monkeypatch):
     """Runs gpg on an empty keyring, which looks no key up."""
+    needs.programs(gpg="gnupg")
     home = tempfile.mkdtemp(dir="/tmp")  # its agent's socket has a short name, or none
     Path(home, "gpg.conf").write_text("no-auto-key-locate\ndisable-dirmngr\n")
     monkeypatch.setenv("GNUPGHOME", home)
