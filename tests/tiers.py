@@ -1,4 +1,5 @@
-"""Which lab test runs when, and on what. `python -m tests.tiers` prints that as a table.
+"""Which lab test runs when, and on what. `python -m tests.tiers` prints that as a table, which
+docs/internals/tested.md has.
 
 Each test in tests/lab and tests/drills has a marker, such as
 

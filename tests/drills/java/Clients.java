@@ -37,18 +37,10 @@ public class Clients {
             if (word.contains("=")) settings.load(new StringReader(word));
         }
         return switch (words[1]) {
-            case "open" -> open(settings);
             case "write" -> write(settings, words[2], Integer.parseInt(words[3]));
             case "read" -> read(settings, words[2], Integer.parseInt(words[3]));
             default -> throw new IllegalArgumentException(words[1]);
         };
-    }
-
-    /** A client loads its keys, certificates and login when it is made. */
-    static String open(Properties settings) {
-        producer(settings).close(Duration.ZERO);
-        consumer(settings).close();
-        return "opened";
     }
 
     /** Writes word0 to word9 in turn, about a hundred a second. Returns how many were stored. */

@@ -34,6 +34,8 @@ def test_every_lab_test_is_marked_and_its_file_is_in_the_table():
     assert done.returncode == 0, done.stderr
     files = [path.name for folder in tiers.FOLDERS for path in folder.glob("test_*.py")]
     assert re.findall(r"^\| `(.+?)`", done.stdout, re.M) == sorted(files)
+    page = (HOME / "docs/internals/tested.md").read_text()
+    assert done.stdout in page, "put what `python -m tests.tiers` prints into that page"
 
 
 @pytest.mark.parametrize(
