@@ -116,6 +116,7 @@ def test_without_stamps_the_other_gates_keep_every_record(cluster, lab, tmp_path
 def test_without_either_the_records_are_lost_and_kafkas_truncation_is_reported(
     cluster, lab, tmp_path
 ):
+    assert cluster.witnesses, "without witnesses the older host cannot lead before the others boot"
     host, other, *_ = cluster.hosts
     with own_load(cluster, lab, tmp_path, NO_STAMPS | NO_SALVAGE) as it:
         began = now()
