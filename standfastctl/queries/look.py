@@ -43,6 +43,7 @@ LOSSES = (
     "/var/lib/kafka/truncations.log",
     "/var/lib/standfast/rollback",
 )
+HARMLESS = "segment=[-1:-1])"  # as in standfast.host.salvage.findings
 FIREWALL = "/etc/standfast/firewall/current/firewall.nft"
 RULES = "nft -st list table inet standfast"  # -st: without counters and refused addresses
 LATEST = 40  # entries of the journal
@@ -302,7 +303,8 @@ def losses() -> list[str]:
     found = []
     for path in sorted(path for of in LOSSES for path in Path("/").glob(of[1:])):
         with contextlib.suppress(FileNotFoundError), path.open(errors="replace") as file:
-            found.append(file.readline(1000).strip())
+            lines = (line.strip() for line in file)
+            found.append(next((line for line in lines if not line.endswith(HARMLESS)), "")[:1000])
     return [line for line in found if line]
 
 

@@ -125,8 +125,8 @@ def test_without_either_the_records_are_lost_and_kafkas_truncation_is_reported(
         assert it.stream.stop()
         print(len(lacked := missing(it)), "are missing")
         assert lacked
-        assert "below high watermark" in it.run(other, f"cat {TRUNCATIONS}")
-        status(it, r"degraded: .*below high watermark")
+        assert "high watermark" in it.run(other, f"cat {TRUNCATIONS}")
+        status(it, r"degraded: .*high watermark")
         assert "alarm truncated" in hosts.journal(cluster, other, "standfast-probe.service", began)
     status(it, r"\bfull: ")
 

@@ -98,6 +98,13 @@ consumers/standfast/host/salvage/store.py:
       text: if not (folder / ALARM).exists() and time
       becomes: if time
 
+consumers/standfast/host/salvage/findings.py:
+  tests: [standfast/host/gate/test_older]
+  without:
+    - why: A start forgets no truncation of committed records.
+      text: if not first_line(path := home / layout.TRUNCATIONS.name)
+      becomes: if path := home / layout.TRUNCATIONS.name
+
 standfastctl/cluster/status/causes.py:
   tests: [tasks/recovery/test_salvage]
   without:

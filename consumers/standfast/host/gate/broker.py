@@ -22,6 +22,7 @@ from standfast.host.on_disk.copies import Data, Fault
 from standfast.host.on_disk.segments import Damaged
 from standfast.host.quorum import connect
 from standfast.host.quorum.interface import Quorum, Seen, Unknown
+from standfast.host.salvage import findings
 from standfast.supervision import Sparing, alarm, say, some, turns
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ def run(args: argparse.Namespace) -> int:
     held.over(
         home, "gate-kafka", f"{me} is starting: none of its damaged replicas can become leader"
     )
+    findings.drop_harmless(home)
     if everything:
         args.whole.unlink()
         say(f"gate: every segment was read; {len(faults)} replicas were damaged", 5)

@@ -12,7 +12,10 @@ from standfast.host.salvage import store
 if TYPE_CHECKING:
     from pathlib import Path
 
-SHOWN = 1000  # bytes of a finding
+SHOWN = 1000  # characters of a finding
+# Kafka 3 logs each fall of a high watermark. One that ends so came from a new leader, and discarded
+# nothing; after a truncation the new watermark has a position in a segment.
+HARMLESS = "segment=[-1:-1])"
 
 
 def files(home: Path = layout.DATA.parent, rollback: Path = layout.ROLLBACK) -> dict[Path, str]:
@@ -25,8 +28,17 @@ def files(home: Path = layout.DATA.parent, rollback: Path = layout.ROLLBACK) -> 
 def first_line(path: Path) -> str:
     """What a finding says; "" if there is none."""
     with suppress(FileNotFoundError), open(path, "rb", opener=_no_link) as file:
-        return file.readline(SHOWN).decode("utf-8", "replace").strip()
+        for line in file:
+            if not (text := line.decode("utf-8", "replace").strip()).endswith(HARMLESS):
+                return text[:SHOWN]
     return ""
+
+
+def drop_harmless(home: Path) -> None:
+    """Empty the stopped broker's log of truncations, unless it has a finding."""
+    with suppress(OSError):
+        if not first_line(path := home / layout.TRUNCATIONS.name):
+            os.close(_no_link(str(path), os.O_WRONLY | os.O_TRUNC))
 
 
 def dismiss(home: Path, rollback: Path = layout.ROLLBACK) -> None:

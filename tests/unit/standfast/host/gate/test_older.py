@@ -17,7 +17,8 @@ from standfast.host.on_disk.copies import CLEAN
 from standfast.host.quorum.connect import connect
 from standfast.host.quorum.interface import Unknown
 from standfast.host.quorum.zookeeper import ZooKeeperQuorum
-from standfast.host.salvage import store
+from standfast.host.salvage import findings, store
+from standfastctl.queries import look
 from tests.unit.clock_base import Clock
 from tests.unit.leader_base import FolderLeader, payloads, write
 from tests.unit.log_base import checkpoints
@@ -241,3 +242,22 @@ def test_the_survivor_of_a_last_stand_waits_for_nobody(it, monkeypatch):
     monkeypatch.setattr(ensemble, "is_narrowed", lambda: True)
     it.goes_on("disk", stamp.SLACK + 1)
     assert (it.starts(), it.clock.now) == (True, 1000.0)
+
+
+@pytest.mark.parametrize("discarded", [False, True])
+def test_of_kafka_3s_lower_high_watermarks_only_a_truncation_is_a_finding(
+    it, monkeypatch, discarded
+):
+    """Both lines are Kafka 3.9.2's: after an ordinary change of leader, and under an older one."""
+    said = "Non-monotonic update of high watermark from (offset={}, segment=[{}]) to (offset={})"
+    harmless = said.format(1666, "0:424382", "1661, segment=[-1:-1]")
+    lost = [said.format(439, "-1:-1", "24, segment=[0:6240]")] * discarded
+    log = it.data.with_name("truncations.log")
+    log.write_text("\n".join([harmless, *lost, harmless, ""]))
+    monkeypatch.setattr(look, "LOSSES", [str(log)])
+    assert [
+        findings.first_line(one) for one in findings.files(log.parent, log.with_name("no"))
+    ] == lost
+    assert look.losses() == lost
+    assert it.starts()
+    assert bool(log.read_text()) == discarded
