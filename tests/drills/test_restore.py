@@ -16,6 +16,8 @@ from standfastctl.cluster.roll.commands import sh
 from standfastctl.drills.fab import Running, fab
 from standfastctl.drills.ground import Ground
 from standfastctl.drills.judge.log import in_log
+from standfastctl.drills.spool.judge import problems
+from standfastctl.drills.spool.remote import Application, producer_of
 from standfastctl.drills.wait import LONG, wait_until
 from tests.drills.common import went_well
 from tests.drills.own_topic import send, topic
@@ -93,3 +95,19 @@ def test_a_witness_that_was_left_out_returns_with_old_data_and_follows(whole, cl
     whole.flows()
     whole.boot([away])
     wait_until(lambda: fab(cluster.path, "status").code == 0, LONG, f"{away} to follow")
+
+
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+def test_a_running_relay_goes_on_and_loses_nothing(whole, cluster, lab):
+    """Its client remembers leader epochs, and would ignore lower ones."""
+    relayed = Application(lab, whole.stream, producer_of(cluster, whole.stream.topic), "relay")
+    relayed.start()
+    try:
+        relayed.produces()
+        destroy(cluster)
+        went_well(fab(cluster.path, "restore", "none"))
+        relayed.produces(100)
+    finally:
+        relayed.stop()
+    relayed.drained()
+    assert problems(relayed.verdicts()) == []
