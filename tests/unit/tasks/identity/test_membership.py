@@ -1,6 +1,8 @@
 """Foreign, outdated and lost authority folders, against machines whose files are kept in memory."""
 
 import shutil
+import subprocess
+import sys
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -11,6 +13,7 @@ import pytest
 from roles import identity as role
 from standfast import clients
 from standfast.host.probe.certificates import ends
+from standfastctl.cluster.files.layout import OURS
 from standfastctl.cluster.model import Securing, Security, Stage
 from standfastctl.cluster.renewal import folder as folders
 from standfastctl.cluster.renewal import membership, overview
@@ -233,3 +236,17 @@ def test_another_clusters_machines_are_not_secured(cluster, capsys):
     with pytest.raises(SystemExit):
         secure.learn(replace(cluster, name="staging"), SimpleNamespace(machines=deployed(cluster)))
     assert "is test, not staging" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("host", "common"), [("host", "common"), ("", "")])
+def test_a_broker_reloads_with_this_package_on_its_host_or_an_earlier_one(tmp_path, host, common):
+    package = tmp_path / "lib/standfast"
+    for name, text in {
+        package / "__init__.py": "",
+        package / host / "probe/certificates.py": "reload = print",
+        package / common / "servers/local.py": "Server = lambda *fields: fields[2]",
+    }.items():
+        name.parent.mkdir(parents=True, exist_ok=True)
+        name.write_text(text)
+    command = [sys.executable, "-IS", "-c", lost.RELOAD.replace(OURS, str(tmp_path)), "a:1", "1"]
+    assert subprocess.check_output(command, text=True, timeout=60) == "a:1\n"
