@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from standfast.common.servers import questions
+from standfast.host.on_disk.stamp import SLACK
 from standfast.host.probe.stamps import EVERY
 from standfastctl.cluster.files.layout import CONTROLLER, DATA, KAFKA, ZOOKEEPER
 from standfastctl.drills.fab import but_for_letters, fab
@@ -84,7 +85,8 @@ def revert(it: Ground, names: Sequence[str], age: Age, first: bool, entry: Entry
         it.run(name, EMPTY, LONG)
     it.in_sync()
     it.flows()
-    time.sleep(2 * EVERY)  # so that a later stamp is in the quorum
+    # So that a later stamp is in the quorum; an older quorum shows only beyond the slack.
+    time.sleep((2 + SLACK * (len(names) > 1)) * EVERY)
     it.flows()
     entry.at = now()
     it.cut(*it.cluster.hosts)
