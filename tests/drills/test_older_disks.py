@@ -156,7 +156,8 @@ def test_a_majority_of_older_voters_is_found_out_by_the_intact_host(cluster, lab
         it.in_sync()
         assert it.stream.stop()
         print(len(missing(it)), "were missing")
-        salvage(it, "--send", "all")
+        # It stops if a leader moves back to the returned host meanwhile, and says to resume.
+        wait_until(lambda: "to resume" not in salvage(it, "--send", "all").text, LONG, "salvage")
         assert not missing(it)
         assert salvage(it, "--dismiss").code == 0
         status(it, r"\bfull: ")
