@@ -25,7 +25,6 @@ from standfastctl.cluster.system.shell import python
 from standfastctl.queries import knock
 
 SECONDS = 60  # until the old rules are back
-ANSWER = 20.0  # seconds for a connection, and for what is run over it
 TABLE = "table inet standfast"
 BEFORE = f"{RUN}/firewall/before.nft"  # the old rules; the timer and `keep` race to move it
 BACK = "standfast-firewall-back"  # the timer, and what it starts
@@ -95,7 +94,8 @@ def keeping(wanted: FileSet, seen: MachineSeen | None) -> str:
 
 def _keep(state: State, host: Host, command: str) -> bool:
     try:
-        connect.anew(connect.cluster(), host.name, command, ANSWER)
+        # A busy machine gets the whole trial. Rules that block us end it sooner, at the connect.
+        connect.anew(connect.cluster(), host.name, command, SECONDS)
     except OSError as error:
         logger.error(
             f"[{host.name}] {error}\n    its firewall rules roll back automatically {SECONDS} s "

@@ -12,6 +12,7 @@ from pyinfra.api.exceptions import DeployError
 
 import roles
 from roles import firewall
+from roles.firewall import operations
 from roles.firewall.facts import CameFrom
 from roles.firewall.operations import is_kept, keeping, loading
 from standfastctl.cluster.files.render import FileSet
@@ -141,3 +142,11 @@ def test_a_machine_says_whom_it_takes_this_controller_for() -> None:
     there = {"SSH_CONNECTION": "fe80::1%eth0 50000 fe80::2%eth0 2222"}
     done = subprocess.run(["sh", "-c", command], env=there, capture_output=True, text=True)
     assert CameFrom().process(done.stdout.splitlines()) == ("fe80::1", 2222)
+
+
+def test_a_busy_machine_has_the_whole_trial_to_confirm(monkeypatch: pytest.MonkeyPatch) -> None:
+    given = []
+    monkeypatch.setattr(operations.connect, "cluster", lambda: None)
+    monkeypatch.setattr(operations.connect, "anew", lambda *asked: given.append(asked[-1]))
+    assert operations._keep(None, SimpleNamespace(name="kafka1"), "true")
+    assert f"--on-active={given[0]} " in "".join(loading("rules"))
