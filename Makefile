@@ -90,12 +90,12 @@ test-lab: setup dist ## deploy, verify and the ladder, on a new lab of each mode
 	@$(KRAFT) $(LAB_TESTS) --tier lab $(LAB_FOLDERS)
 
 # pytest exits with 5 where ONLY leaves nothing for a lab.
-release-check: setup dist build/release/.whole ## from the wheel: recovery, attacks and random faults on KRaft, and a cluster's life; ONLY=test_restore
+release-check: setup dist build/release/.whole ## from the wheel: a cluster's life, and on KRaft recovery, attacks and random faults; ONLY=test_restore
 	@rm -rf build/release/wheel build/release-check.txt
 	@$(VENV)python -m hatchling build --target wheel --directory build/release/wheel
 	@build/release/bin/pip install --quiet --disable-pip-version-check --no-deps --force-reinstall build/release/wheel/*.whl
 	@STANDFAST_PROJECT=$(CURDIR) build/release/bin/python -P -m standfastctl.archives
-	@failed=0; for lab in lab-kraft lab; do \
+	@failed=0; for lab in lab lab-kraft; do \
 	  INVENTORY=inventory/$$lab.yml $(VENV)pytest $(DRILL) -v --tier release --program build/release/bin/standfastctl \
 	    -k '$(ONLY)' $(LAB_FOLDERS) || [ $$? = 5 ] || failed=1; done; \
 	  [ -s build/release-check.txt ] || { echo "release-check: no part ran; ONLY takes a file's name, such as test_restore"; exit 1; }; \
