@@ -77,7 +77,8 @@ def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         left = f"{show_size(here.free)} of {show_size(here.size)}"
         if here.soon:
             what = f"{name}'s disk has {left} left; its broker stops when the disk is full"
-            found.append(Cause(what, f"on {name}: du -xh --max-depth=2 /; free some space"))
+            do = f"on {name}: du -xh --max-depth=2 /; free space, but delete nothing in {DATA}"
+            found.append(Cause(what, do))
     return found
 
 
@@ -132,7 +133,7 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
             Cause(
                 what,
                 "run standfastctl status again in a few seconds; if it persists: standfastctl "
-                "rescue",
+                "rescue, which only shows the replicas",
             )
         )
     late: dict[str, list[str]] = {}

@@ -34,7 +34,7 @@ SHOWN = 160  # characters shown of an alarm's sentence
 MISSED = {
     "probe": "hung servers there are not restarted",
     "alert": "its alarms are not delivered",
-    "guardian": "its broker would reject writes if it were the last one",
+    "guardian": "without it, a broker that is left alone rejects all writes",
     "metrics": "Prometheus gets no metrics from it",
 }
 

@@ -53,8 +53,12 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     offered = "last-stand" not in modes.of(cluster).refused
     if offered and minority and writes and not (explain.led or narrowed(seen.machines.values())):
         off = f"switch {listed(explain.new)} off, and " if explain.new else ""
-        do += f"; if that cannot be done soon: {off}standfastctl last-stand {holders[0]}"
-    return [Cause(f"{what}: powered off, disconnected or hung", do)]
+        alone = "to go on with one replica if that cannot be done soon"
+        do += f"; {alone}: {off}standfastctl last-stand {holders[0]}"
+    what += ": powered off, disconnected or hung"
+    if set(cluster.hosts) <= set(gone):
+        what += "; the hosts' disks hold every replica, so wipe none"
+    return [Cause(what, do)]
 
 
 def _bare(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
@@ -117,6 +121,7 @@ def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]
             Cause(f"{what}: the last rejoin was interrupted", f"standfastctl rejoin {members[-1]}")
         ]
     what += f"; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
+    what += "; a rejoin keeps the survivors' records, and refuses to discard any others"
     name = min(outside, key=lambda n: (n in explain.new, n in explain.gone, n not in cluster.hosts))
     do = (
         command(explain.new, explain.gone) if name in explain.new else f"standfastctl rejoin {name}"

@@ -146,7 +146,7 @@ def narrow(places: Places, record: Record) -> None:
     _systemctl("daemon-reload")
     _systemctl("restart", "--no-block", unit)
     voters = " ".join(map(str, record.voters))
-    _say(f"alarm ensemble: {voter.title} is narrowed to the voters {voters}", crit=True)
+    _say(f"alarm ensemble: {voter.title} is narrowed to the voters with ids {voters}", crit=True)
 
 
 def _narrowed(voter: Voter, record: Record) -> str:

@@ -64,8 +64,8 @@ TABLE: dict[str, tuple[State, str, str]] = {
     "one-left": (
         "down",
         "(without a leader); kafka1, kafka2, witness1 and witness2 are unreachable",
-        f"switch kafka1, kafka2, witness1 and witness2 on, or fix the network{DESTROYED}; if that "
-        "cannot be done soon: standfastctl last-stand kafka3",
+        f"switch kafka1, kafka2, witness1 and witness2 on, or fix the network{DESTROYED}; to go "
+        "on with one replica if that cannot be done soon: standfastctl last-stand kafka3",
     ),
     "narrowed": (
         "last stand",
@@ -96,7 +96,7 @@ TABLE: dict[str, tuple[State, str, str]] = {
     "disk-full": (
         "degraded",
         "kafka2's disk has 60 MB of 4.08 GB left",
-        "on kafka2: du -xh --max-depth=2 /; free some space",
+        "on kafka2: du -xh --max-depth=2 /; free space, but delete nothing in /var/lib/kafka/data",
     ),
     "consumer-down": (
         "full",

@@ -218,7 +218,8 @@ def test_a_voter_without_data_is_narrowed_too(places: Places, said: list[tuple[i
     assert places.record() == ALONE
     assert copies(places) == []
     assert "there are none" in said[0][1]
-    assert alarms(said) == ["alarm ensemble: ZooKeeper's ensemble is narrowed to the voters 2"]
+    narrowed = "alarm ensemble: ZooKeeper's ensemble is narrowed to the voters with ids 2"
+    assert alarms(said) == [narrowed]
 
 
 @pytest.mark.parametrize(
