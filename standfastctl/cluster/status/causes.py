@@ -77,7 +77,8 @@ def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
         left = f"{show_size(here.free)} of {show_size(here.size)}"
         if here.soon:
             what = f"{name}'s disk has {left} left; its broker stops when the disk is full"
-            do = f"on {name}: du -xh --max-depth=2 /; free space, but delete nothing in {DATA}"
+            kept = f"delete no file of Kafka or {cluster.quorum.title}"
+            do = f"on {name}: du -xh --max-depth=2 /; free space, but {kept}"
             found.append(Cause(what, do))
     return found
 

@@ -121,7 +121,7 @@ def _narrowed(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]
             Cause(f"{what}: the last rejoin was interrupted", f"standfastctl rejoin {members[-1]}")
         ]
     what += f"; {listed(outside)} {'is' if len(outside) == 1 else 'are'} left out"
-    what += "; a rejoin keeps the survivors' records, and refuses to discard any others"
+    what += "; a rejoin keeps all records, or stops and says which it would lose"
     name = min(outside, key=lambda n: (n in explain.new, n in explain.gone, n not in cluster.hosts))
     do = (
         command(explain.new, explain.gone) if name in explain.new else f"standfastctl rejoin {name}"

@@ -96,7 +96,7 @@ TABLE: dict[str, tuple[State, str, str]] = {
     "disk-full": (
         "degraded",
         "kafka2's disk has 60 MB of 4.08 GB left",
-        "on kafka2: du -xh --max-depth=2 /; free space, but delete nothing in /var/lib/kafka/data",
+        "on kafka2: du -xh --max-depth=2 /; free space, but delete no file of Kafka or ZooKeeper",
     ),
     "consumer-down": (
         "full",
