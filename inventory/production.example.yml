@@ -173,12 +173,24 @@ consumers:
   # one host for 15 s.
   large-trades:
     command: [python3, large_trades.py]           # runs in the folder with its files
-    files: [inventory/scripts/large_trades.py]    # copied into one folder, so the names must differ
+    files: [inventory/scripts/large_trades.py]    # copied into one folder; a folder keeps its tree
     topics: [trades]
     # requirements: inventory/scripts/requirements.txt  # every package with its --hash
     # writes: [trades.dead-letter]                      # topics that it may write to
     watchdog: true     # restarted when it stops reporting progress through standfast.supervision
     # settings: {}     # as above; STANDFAST_CONSUMER has the path of the resulting file
+    # env: {MODE: live}
+    # secrets: {API_KEY: inventory/secrets/api-key}  # variables whose values are in files
+    # memory: 1GiB
+  # A handler is your Python function, which a collector calls for each record. It takes `requirements`,
+  # `env`, `secrets` and `memory` too.
+  # balances:
+  #   handler: "balances:handle"   # MODULE:FUNCTION
+  #   files: [app]
+  #   topics: [trades]
+  #   sink: warehouse              # PostgreSQL, for exactly once; without a sink, at least once
+  #   dead_letter: trades.dead-letter
+  #   timeout: 30                  # seconds for one call
 
 # Your clients on other machines. Each may do only what its entry says. `standfastctl identity billing`
 # issues the key and certificate (docs/operate/security.md).

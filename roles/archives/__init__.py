@@ -19,7 +19,7 @@ from standfastctl.archives.artifacts import (
     script_archive,
 )
 from standfastctl.cluster.files.render import Artifact
-from standfastctl.cluster.model import Host, Script
+from standfastctl.cluster.model import Host
 from standfastctl.cluster.system.system import dotted
 from standfastctl.connect import cluster
 
@@ -43,8 +43,8 @@ def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
         wanted[artifacts.of(service)] = (own or cluster().kafka).archive
     if isinstance(roles.machine(), Host):
         wanted[artifacts.kafka] = cluster().kafka.archive
-        for consumer in cluster().consumers.values():
-            if isinstance(consumer, Script) and consumer.requirements:
+        for consumer in cluster().programs.values():
+            if consumer.requirements:
                 libraries = script_archive(consumer, python, machine, system().glibc[1])
                 wanted[artifacts.scripts[consumer.name]] = libraries
     return wanted

@@ -12,7 +12,7 @@ from standfastctl.connect import cluster
 
 @deploy("Start the consumers")
 def start() -> None:
-    for name in cluster().collectors:
+    for name in cluster().with_sinks:
         if not cluster().in_parts(name):
             # A collector waits for its sink for ever, so the deploy would report success.
             wanted = roles.rendered()[name]

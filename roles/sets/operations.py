@@ -85,7 +85,7 @@ def archive(sets: list[FileSet]) -> bytes:
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for s in sets:
             for name, text in sorted(s.files.items()):
-                data = text.encode()
+                data = text.encode(errors="surrogateescape")
                 info = tarfile.TarInfo(f"{s.service}/{s.fingerprint}/{name}")
                 info.size, info.mode = len(data), 0o400 if name in s.secrets else 0o644
                 tar.addfile(info, io.BytesIO(data))

@@ -16,7 +16,7 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.archives.stamp import OUT
 from standfastctl.cluster.files.layout import OURS, PROGRAMS
 from standfastctl.cluster.files.render import Artifact, Artifacts
-from standfastctl.cluster.model import Cluster, Script, Server
+from standfastctl.cluster.model import Cluster, Program, Server
 from standfastctl.cluster.settings.protocol import FIRST, PROTOCOL, is_older, newest
 from standfastctl.paths import PROJECT
 
@@ -48,8 +48,8 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
         crypto=_locked("crypto"),
         scripts={
             c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(_requirements(c))}")
-            for c in cluster.consumers.values()
-            if isinstance(c, Script) and c.requirements
+            for c in cluster.programs.values()
+            if c.requirements
         },
     )
 
@@ -144,7 +144,7 @@ def host_archive(python: str, machine: str) -> Path:
     return out
 
 
-def script_archive(script: Script, python: str, machine: str, glibc: int = pytree.GLIBC) -> Path:
+def script_archive(script: Program, python: str, machine: str, glibc: int = pytree.GLIBC) -> Path:
     """The libraries that a user's script requires, likewise. They fit every supported glibc 2 if
     there are such wheels, and otherwise the host's `glibc`. Raises BuildError.
     """
@@ -166,7 +166,7 @@ def _tree(name: str, python: str, machine: str) -> Path:
     return OUT / f"{name}-{pytree.tag(python)}{other}.tar"
 
 
-def _requirements(script: Script) -> Path:
+def _requirements(script: Program) -> Path:
     assert script.requirements is not None
     return PROJECT / script.requirements
 

@@ -31,7 +31,6 @@ from standfastctl.archives.archive import sha256
 from standfastctl.archives.errors import BuildError
 from standfastctl.bundle import wheels
 from standfastctl.cluster.inventory.load import load
-from standfastctl.cluster.model import Script
 from standfastctl.cluster.system.releases import PYTHONS
 from standfastctl.errors import RefusedError, die
 from standfastctl.paths import PROJECT
@@ -98,7 +97,7 @@ def _of_inventory(path: Path) -> list[Path]:
     for service, server in (("kafka", cluster.kafka), ("zookeeper", cluster.zookeeper)):
         if server and server.archive.parent != stamp.OUT:
             _say(f"{service}.archive is your own file, and not bundled: copy {server.archive} too")
-    scripts = (one for one in cluster.consumers.values() if isinstance(one, Script))
+    scripts = cluster.programs.values()
     return [PROJECT / script.requirements for script in scripts if script.requirements]
 
 

@@ -2,6 +2,8 @@
 
 cluster.model's entries use these types, and cluster.inventory.fit validates an entry against them.
 An entry that the code makes itself is not checked.
+
+Over 300 lines: it is the one list of these types.
 """
 
 from __future__ import annotations
@@ -34,6 +36,7 @@ from standfastctl.paths import PROJECT
 
 LEAST_BARE = 10**6  # bytes; a smaller size without a unit is taken for a mistake
 MOST = 2**18  # bytes; an inventory of a thousand topics has 100 KB
+LONGEST_VALUE = 2**17 - 2**8  # bytes; Linux passes 128 KiB for a variable with its name
 ANSWER = 120.0  # seconds for a command that prints a secret: it may ask the operator
 _asking = threading.Lock()
 
@@ -42,15 +45,20 @@ def read(path: Path, most: int = MOST, *, bom: bool = False) -> str:
     """Return a file's text. Raises UnicodeDecodeError, or OSError, also for a device, a pipe or a
     file of more than `most` bytes. With `bom`, a byte order mark may name UTF-8 or UTF-16.
     """
+    data = _bytes(path, most)
+    if bom and data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16")
+    return data.decode("utf-8").removeprefix("\ufeff" if bom else "")
+
+
+def _bytes(path: Path, most: int) -> bytes:
     if path.exists() and not path.is_file() and not path.is_dir():
         raise OSError(errno.EINVAL, "it is a device or a pipe")
     with path.open("rb") as file:
         data = file.read(most + 1)
     if len(data) > most:
         raise OSError(errno.EFBIG, f"it is larger than {most} bytes")
-    if bom and data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16")
-    return data.decode("utf-8").removeprefix("\ufeff" if bom else "")
+    return data
 
 
 def secret(command: tuple[str, ...], key: str, what: str) -> str:
@@ -58,23 +66,24 @@ def secret(command: tuple[str, ...], key: str, what: str) -> str:
 
     The command runs once in a process, however many threads ask. Raises OSError.
     """
-    with _asking:
-        return printed(command, key, what)
+    try:
+        with _asking:
+            return printed(command, key, what).decode().strip()
+    except UnicodeDecodeError:
+        raise OSError(f"{key}: {command[0]} must print UTF-8 text") from None
 
 
 @cache
-def printed(command: tuple[str, ...], key: str, what: str) -> str:
-    """As secret, for one thread."""
+def printed(command: tuple[str, ...], key: str, what: str) -> bytes:
+    """As secret, for one thread, and byte for byte."""
     place = f"{key}: {command[0]}"
     try:
-        done = subprocess.run(
-            command, cwd=PROJECT, stdout=subprocess.PIPE, text=True, timeout=ANSWER
-        )
-    except (OSError, UnicodeDecodeError, subprocess.TimeoutExpired) as error:
+        done = subprocess.run(command, cwd=PROJECT, stdout=subprocess.PIPE, timeout=ANSWER)
+    except (OSError, subprocess.TimeoutExpired) as error:
         raise OSError(f"{place} cannot be run ({error})") from None
     if done.returncode or not done.stdout.strip():
         raise OSError(f"{place} ended with {done.returncode}, and printed no {what}")
-    return done.stdout.strip()
+    return done.stdout
 
 
 def password(path: Path, key: str, user: str, decrypt: tuple[str, ...] = ()) -> str:
@@ -96,6 +105,30 @@ def password(path: Path, key: str, user: str, decrypt: tuple[str, ...] = ()) -> 
         raise OSError(f"{place} is empty")
     if not text.isprintable():
         raise OSError(f"{place} must hold the password alone, on one line")
+    return text
+
+
+def variable(path: Path, key: str, decrypt: tuple[str, ...] = ()) -> str:
+    """Return a variable's value from the file under `key`; `decrypt` is as for a password. One line
+    of text loses its line ending. All else is kept, with surrogates for bytes that are not UTF-8.
+    Raises OSError.
+    """
+    place = f"{key}: {path}"
+    try:
+        data = _bytes(path, LONGEST_VALUE * (4 if decrypt else 1))
+    except OSError as error:
+        raise OSError(f"{place} cannot be read ({error.strerror}); put the value into it") from None
+    if decrypt:
+        with _asking:
+            data = printed((*decrypt, str(path)), place, "value")
+    text = data.decode("utf-8", "surrogateescape")
+    if line := re.fullmatch("\ufeff?([^\r\n\udc80-\udcff]*)(\r?\n)?", text):
+        text = line[1]
+    if not text:
+        raise OSError(f"{place} is empty; put the value into it")
+    if b"\0" in data or len(data) > LONGEST_VALUE:
+        what = f"no variable can hold a NUL byte, or more than {LONGEST_VALUE} bytes"
+        raise OSError(f"{place}: {what}; name it under `files` instead, with mode 0600")
     return text
 
 
@@ -203,6 +236,14 @@ def setting(value: object) -> str:
     return text
 
 
+def _variable(value: object) -> str:
+    if isinstance(value, int):
+        return str(value).lower()  # true and false too
+    if not _text(value).isprintable():
+        raise ValueError("must be one line of text; `secrets` takes any value from a file")
+    return str(value)
+
+
 def _url(text: str) -> str:
     try:
         parts = urlsplit(text)
@@ -236,6 +277,9 @@ USER = _matching(r"[a-z_][a-z0-9_-]{0,31}", "a user's name such as ops, of at mo
 RACK = _matching(r"[A-Za-z0-9._-]{1,64}", "a rack's name: letters, digits, dots, hyphens")
 
 KAFKA_NAME = _matching(r"[A-Za-z0-9._-]{1,249}", "letters, digits, dots, hyphens, underscores")
+FUNCTION = _matching(
+    r"([^\W\d]\w*\.)*[^\W\d]\w*:[^\W\d]\w*", "MODULE:FUNCTION, such as billing:handle"
+)
 
 Text = Annotated[str, AfterValidator(_single_line)]
 File = Annotated[Path, BeforeValidator(_file)]
@@ -265,6 +309,10 @@ Topics = Annotated[
     BeforeValidator(_some),
 ]
 Value = Annotated[str, BeforeValidator(setting)]
+Variable = Annotated[str, BeforeValidator(_variable)]
+Function = Annotated[
+    str, AfterValidator(FUNCTION), Field(description="MODULE:FUNCTION, such as billing:handle")
+]
 Settings = Annotated[
     Mapping[str, Value], BeforeValidator(lambda value: {} if value is None else value)
 ]

@@ -304,18 +304,48 @@ class Collector:
     settings: fields.Settings = field(default_factory=dict)
 
 
-@dataclass(frozen=True)
-class Script:
-    """A consumer that users bring: it reads `topics`, and may write to those in `writes`. `files`
-    and `requirements` are relative to the repository.
+@dataclass(frozen=True, kw_only=True)
+class Program:
+    """What a consumer with the user's own code has. `files` and `requirements` are relative to the
+    repository. `secrets` maps a variable to the file with its value, and `decrypt` works as for a
+    sink. `memory` is in bytes (None: a collector's).
     """
+
+    name: str
+    files: Annotated[tuple[fields.Relative, ...], Field(strict=False)] = ()
+    requirements: fields.Relative | None = None
+    env: Mapping[str, fields.Variable] = field(default_factory=dict)
+    secrets: Mapping[str, fields.File] = field(default_factory=dict)
+    decrypt: fields.Words = ()
+    memory: fields.Size | None = None
+
+    def secret_values(self) -> dict[str, str]:
+        """Read the `secrets`, by variable. Raises OSError."""
+        return {
+            name: fields.variable(path, f"consumers.{self.name}.secrets.{name}", self.decrypt)
+            for name, path in self.secrets.items()
+        }
+
+
+@dataclass(frozen=True, kw_only=True)
+class Handler(Program, Collector):
+    """A collector that calls the user's function for each record, for at most `timeout` seconds.
+    `sink` is "" if it has none.
+    """
+
+    handler: fields.Function
+    sink: Annotated[str, Field(description="the name of one of `sinks`")] = ""
+    timeout: Annotated[int, Field(ge=1, le=3000)] = 30
+
+
+@dataclass(frozen=True)
+class Script(Program):
+    """A consumer that users bring: it reads `topics`, and may write to those in `writes`."""
 
     name: str
     command: fields.Words
     topics: fields.Topics
     writes: fields.Topics = ()
-    files: Annotated[tuple[fields.Relative, ...], Field(strict=False)] = ()
-    requirements: fields.Relative | None = None
     watchdog: bool = False
     settings: fields.Settings = field(default_factory=dict)
     quota: fields.Quota = field(default_factory=fields.Quota)
@@ -467,7 +497,7 @@ Managed = Node | Monitor | Producer
 Machine = Managed | Database
 Sink = SqliteSink | PostgresqlSink
 SINKS: dict[str, type[Sink]] = {sink.kind: sink for sink in get_args(Sink)}
-Consumer = Collector | Script
+Consumer = Collector | Handler | Script
 T = TypeVar("T")
 
 
@@ -646,12 +676,23 @@ class Cluster:
 
     @property
     def collectors(self) -> dict[str, Collector]:
-        """The consumers that are Standfast's own, by name."""
+        """The consumers that are Standfast's own, by name. Handlers are among them."""
         return {name: c for name, c in self.consumers.items() if isinstance(c, Collector)}
+
+    @property
+    def with_sinks(self) -> dict[str, Collector]:
+        """The collectors that have a sink, by name: a handler may have none."""
+        return {name: c for name, c in self.collectors.items() if c.sink}
+
+    @property
+    def programs(self) -> dict[str, Handler | Script]:
+        """The consumers that run the user's own code, by name."""
+        return {name: c for name, c in self.consumers.items() if isinstance(c, Handler | Script)}
 
     def in_parts(self, collector: str) -> bool:
         """Whether each host keeps a part of that collector's sink."""
-        return self.sinks[self.collectors[collector].sink].on_each_host
+        sink = self.collectors[collector].sink
+        return bool(sink) and self.sinks[sink].on_each_host
 
     def disk_of(self, host: Host) -> int:
         """The bytes that the inventory declares for a host's disk."""
@@ -697,7 +738,10 @@ class Cluster:
     def secrets(self) -> dict[Path, bool]:
         """The files on the controller that hold a password, and whether each is encrypted."""
         every = [vars(own) for own in (*self.sinks.values(), *self.applications.values())]
-        return {of["password_file"]: bool(of["decrypt"]) for of in every if of.get("password_file")}
+        own = {p: bool(c.decrypt) for c in self.programs.values() for p in c.secrets.values()}
+        return {
+            f["password_file"]: bool(f["decrypt"]) for f in every if f.get("password_file")
+        } | own
 
     @property
     def listeners(self) -> dict[str, int]:

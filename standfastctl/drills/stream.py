@@ -22,7 +22,7 @@ from standfast.feed.ledger import Ledger, read_ledger
 from standfast.supervision import turns
 from standfastctl.cluster.files.layout import COLLECTOR
 from standfastctl.cluster.health import servers as health
-from standfastctl.cluster.model import Cluster, Collector
+from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts
 from standfastctl.drills.history import pause
 from standfastctl.drills.load import Load
@@ -43,8 +43,8 @@ class Stream(Load):
         super().__init__(cluster, folder, **more)
         self.collectors = {
             name: consumer
-            for name, consumer in cluster.consumers.items()
-            if isinstance(consumer, Collector) and self.topic in consumer.topics
+            for name, consumer in cluster.with_sinks.items()
+            if self.topic in consumer.topics
         }
         self.faults: list[Fault] = []
         self.seen = Seen(cluster, folder / "clients.log")

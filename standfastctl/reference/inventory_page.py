@@ -36,6 +36,7 @@ VARIANTS = {
     "SqliteSink": "SQLite sink",
     "PostgresqlSink": "PostgreSQL sink",
     "Collector": "Collector",
+    "Handler": "Handler",
     "Script": "Script",
 }
 

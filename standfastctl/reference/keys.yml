@@ -112,14 +112,32 @@ Collector:
   topics: &topics The topics that it reads.
   sink: The entry of `sinks` that it writes to.
   dead_letter: The topic for records that the sink rejects.
-  settings: Overrides of the consumer's librdkafka settings.
+  settings: &consumer_settings Overrides of the consumer's librdkafka settings.
+
+Handler:
+  handler: The function to call, as `MODULE:FUNCTION`. The module is in `files`, or in a folder named there.
+  files: &files Files and folders inside the project folder, copied into one folder on each host. A folder keeps its tree.
+  topics: *topics
+  sink: A PostgreSQL entry of `sinks`, in which the function's SQL takes effect exactly once. Without it the function is called at least once.
+  dead_letter: The topic for records that the function rejects.
+  requirements: &requirements A pip requirements file inside the project folder, with every package that it needs, each with a hash.
+  env: &env Environment variables, by name.
+  secrets: &secrets Secret environment variables. Each names the file on the control node that holds its value.
+  decrypt: &decrypt_secrets A command that gets the path of each encrypted file of `secrets` as its last argument, and prints the value.
+  memory: &memory "The most memory that it may use on each host. Default: `1GiB`."
+  timeout: The seconds that one call may take.
+  settings: *consumer_settings
 
 Script:
   command: The command, run in the folder that holds its `files`.
   topics: *topics
   writes: The topics that it may write to.
-  files: Text files inside the project folder, copied into one folder on each host.
-  requirements: A pip requirements file inside the project folder, with a hash for every package.
+  files: *files
+  requirements: *requirements
+  env: *env
+  secrets: *secrets
+  decrypt: *decrypt_secrets
+  memory: *memory
   watchdog: Restart it when it stops reporting progress through `standfast.supervision`.
   settings: Overrides of the librdkafka settings in the file that `STANDFAST_CONSUMER` names.
   quota: &quota Its limits on each broker, in a cluster with `security`.

@@ -36,6 +36,7 @@ WRITTEN: tuple[tuple[object, Schema], ...] = (
     (fields.Heap, {"title": "heap size", "type": "string", "pattern": "^[1-9][0-9]*[MmGg]$"}),
     (fields.Address, {"title": "IPv4 address", "type": "string", "format": "ipv4"}),
     (fields.Url, {"title": "URL", "type": "string"}),
+    (fields.Variable, {"title": "value", "type": ["string", "integer", "boolean"]}),
     (fields.Value, {"title": "value", "type": ["string", "number", "boolean", "array"]}),
 )
 

@@ -87,7 +87,7 @@ def fly(cluster: Cluster, artifacts: Artifacts) -> Flight:
             flight.unsent |= unsent
     sent = [broker for broker in there if broker not in flight.unsent]
     began = time.monotonic()
-    left = dict(machines.collectors(cluster)) if sent else {}
+    left = cluster.with_sinks if sent else {}
     turn = 0
     while left and flight.waited < ARRIVED:
         if turn:

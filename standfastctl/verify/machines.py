@@ -16,7 +16,7 @@ from standfastctl import connect
 from standfastctl.cluster.files.layout import STATE
 from standfastctl.cluster.files.render import Artifacts, FileSet
 from standfastctl.cluster.health.machines import MOST_OFF
-from standfastctl.cluster.model import Cluster, Collector, Host, Machine, Script
+from standfastctl.cluster.model import Cluster, Host, Machine
 from standfastctl.cluster.observed import look_at, snapshot
 from standfastctl.cluster.observed.look_at import PLACES
 from standfastctl.cluster.observed.seen import ClockSeen, MachineSeen
@@ -128,8 +128,3 @@ def archives(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[s
     if isinstance(machine, Host):
         paths += [artifacts.kafka.path, *(a.path for a in artifacts.scripts.values())]
     return sorted(set(paths))
-
-
-def collectors(cluster: Cluster) -> dict[str, Collector]:
-    """The consumers that write into a sink; a user's own scripts have none."""
-    return {n: c for n, c in cluster.consumers.items() if not isinstance(c, Script)}

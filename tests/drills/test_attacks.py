@@ -40,7 +40,7 @@ from standfastctl.drills.wait import LONG, now, wait_until
 from standfastctl.lab import network
 from standfastctl.lab.machine import Lab
 from standfastctl.queries.knock import OPEN, Place, knock
-from standfastctl.verify import canary, machines
+from standfastctl.verify import canary
 from standfastctl.verify.strangers import BEGINS
 from tests.drills import wire
 from tests.drills.common import LITTLE, PAUSE, flowing
@@ -221,7 +221,7 @@ def test_who_reads_along_reads_no_record(cluster: Cluster, lab: Lab) -> None:
         with socket.create_connection(listener.getsockname(), ANSWER) as sock:
             sock.sendall(plain.encode())
             wait_until(lambda: wire.carried(frames, plain), ANSWER, "what is readable to be read")
-    for collector in machines.collectors(cluster):
+    for collector in cluster.with_sinks:
         for broker in flight.partitions:
             assert canary.landed(flight, collector, broker) == []
     assert not wire.carried(frames, flight.token)

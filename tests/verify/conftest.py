@@ -11,7 +11,6 @@ from standfastctl import connect
 from standfastctl.archives.artifacts import artifacts
 from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.model import EXTERNAL
-from standfastctl.verify import machines
 from standfastctl.verify.looks import Looks
 
 GROUPS = (
@@ -63,7 +62,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "exposed": list(cluster.there(cluster.hosts) if EXTERNAL in cluster.listeners else ()),
         "machine": [n for n in cluster.there(cluster.machines) if n not in cluster.producers],
         "database": list(cluster.there(cluster.databases)),
-        "collector": list(machines.collectors(cluster)),
+        "collector": list(cluster.with_sinks),
         "application": list(cluster.password_files),
     }
     for name, values in each.items():

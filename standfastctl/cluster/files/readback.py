@@ -29,7 +29,7 @@ def check(name: str, text: str, values: Mapping[str, Any]) -> None:
         if "topics" in values:
             rows = {t.name: {row.name: row.value for row in rows} for t, rows in values["topics"]}
             _same(name, {t["name"]: t.get("settings", {}) for t in found["topic"]}, rows)
-        if "sink" in values:
+        if values.get("sink"):
             there = {
                 key: getattr(values["sink"], key, value) for key, value in found["sink"].items()
             }

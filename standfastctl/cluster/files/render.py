@@ -26,12 +26,14 @@ from standfastctl.cluster.model import (
     RELAY_UNIT,
     Cluster,
     Collector,
+    Handler,
     Host,
     Machine,
     Monitor,
     Phase,
     PostgresqlSink,
     Producer,
+    Program,
     Script,
     Stage,
     Witness,
@@ -130,7 +132,7 @@ def fingerprint(user: str, digests: Mapping[str, str]) -> str:
 
 def sha256(text: str) -> str:
     """SHA-256 of a text's UTF-8 bytes, hexadecimal."""
-    return hashlib.sha256(text.encode()).hexdigest()
+    return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
 
 
 def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[FileSet]:
@@ -385,28 +387,37 @@ class _Renderer:
         files: dict[str, str] = {}
         secrets: frozenset[str] = frozenset()
         values: dict[str, object] = {"machine": machine, "consumer": consumer}
+        own = self.artifacts.scripts.get(name)
+        if isinstance(consumer, Program):
+            single = [path for path in consumer.files if not (PROJECT / path).is_dir()]
+            files |= {path.name: (PROJECT / path).read_text("utf-8") for path in single}
+        if isinstance(consumer, Handler) and (consumer.env or consumer.secrets):
+            variables = {**consumer.env, **consumer.secret_values()}
+            files[layout.ENVIRONMENT] = "".join(f"{n}={v}\0" for n, v in sorted(variables.items()))
+            secrets |= {layout.ENVIRONMENT}
         if isinstance(consumer, Collector):
-            sink = cluster.sinks[consumer.sink]
+            sink = cluster.sinks.get(consumer.sink)
+            folders = consumer.files if isinstance(consumer, Handler) else ()
+            imports = [".", *(path.name for path in folders if (PROJECT / path).is_dir())]
             files["collector.toml"] = self.text(
                 name, "consumers/collector.toml", sink=sink,
-                risk=cluster.risks.get(f"sinks.{sink.name}.kind"),
+                risk=cluster.risks.get(f"sinks.{consumer.sink}.kind"),
+                imports=[*imports, *([f"{own.path}/lib"] if own else [])],
                 bootstrap=cluster.bootstrap.split(","), **values,
             )  # fmt: skip
-            if logins := sink.logins():
+            if sink and (logins := sink.logins()):
                 files["pgpass"] = readback.pgpass(logins)
-                secrets = frozenset({"pgpass"})
+                secrets |= {"pgpass"}
             if isinstance(sink, PostgresqlSink) and sink.authority:
                 files["sink-ca.crt"] = sink.trusted()
             running: dict[str, object] = {"command": None, "watchdog": True}
         else:
-            own = self.artifacts.scripts.get(name)
             libraries = [*([own] if own else []), self.artifacts.host]
             running = {
                 "command": quoted(located(consumer.command)),
                 "watchdog": consumer.watchdog,
                 "pythonpath": ":".join(f"{a.path}/lib" for a in libraries),
             }
-            files |= {path.name: (PROJECT / path).read_text("utf-8") for path in consumer.files}
         files[unit] = self.text(name, "consumers/consumer.service", **values, **running)
         for kind, rows in (
             ("consumer", settings.consumer_settings(cluster, consumer)),

@@ -20,7 +20,7 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
     """Return a finding for each `running` unit whose metrics node_exporter's `text` lacks."""
     agents = cluster.agents(name) if UNITS["probe"] in running else {}  # the probe reads them
     signs = SIGNS | {of: f'standfast_agent_up{{server="{of}"}} 1' for of in agents}
-    signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.collectors}
+    signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.with_sinks}
     signs["metrics"] = "node_textfile_scrape_error 0"
     return [
         Finding(

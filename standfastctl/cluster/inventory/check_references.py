@@ -10,7 +10,7 @@ from pathlib import Path
 
 from standfastctl.cluster import fields
 from standfastctl.cluster.inventory.draft import Draft
-from standfastctl.cluster.model import CONTROLLER, Collector, PostgresqlSink, Script
+from standfastctl.cluster.model import CONTROLLER, Collector, Handler, PostgresqlSink, Script
 from standfastctl.cluster.problems import did_you_mean, shown
 from standfastctl.cluster.settings import record_size
 from standfastctl.cluster.settings.values import FEED
@@ -137,7 +137,7 @@ def _no_such(name: str, section: str, known: Iterable[str]) -> str:
 
 
 def _collector(d: Draft, consumer: Collector, path: str) -> None:
-    if consumer.sink not in d.sinks:
+    if consumer.sink not in d.sinks and (consumer.sink or not isinstance(consumer, Handler)):
         d.problem(f"{path}.sink", _no_such(consumer.sink, "sinks", d.sinks))
     letter = consumer.dead_letter
     if letter not in d.topics:

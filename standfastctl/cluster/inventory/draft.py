@@ -172,9 +172,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     for name, entry in _entries(d, "sinks").items():
         d.sinks[name] = _sink(d, entry, name)
     for name, entry in _entries(d, "consumers").items():
-        own = isinstance(entry, Mapping) and not {"command", "files"}.isdisjoint(entry)
-        kind: type[model.Consumer] = model.Script if own else model.Collector
-        d.consumers[name] = d.fit(kind, entry, f"consumers.{name}", name)
+        d.consumers[name] = d.fit(_consumer_kind(entry), entry, f"consumers.{name}", name)
     d.applications = _each(d, "applications", model.Application)
     _risks(d, raw.get("accept_risk"))
     return d
@@ -249,6 +247,14 @@ def _each(d: Draft, section: str, entry: type[E]) -> dict[str, E | None]:
         name: d.fit(entry, raw, f"{section}.{name}", name)
         for name, raw in _entries(d, section).items()
     }
+
+
+def _consumer_kind(raw: object) -> type[model.Consumer]:
+    """Choose a consumer's class by its keys, so that a missing key is reported as missing."""
+    keys = set(raw) if isinstance(raw, Mapping) else set()
+    if "handler" in keys or ({"files", "dead_letter"} <= keys and "command" not in keys):
+        return model.Handler
+    return model.Script if keys & {"command", "files"} else model.Collector
 
 
 def _sink(d: Draft, raw: Any, name: str) -> model.Sink | None:
