@@ -16,6 +16,13 @@ def places(found: Mapping[str, Iterable[int]], most: int = 4) -> str:
     return listed(shown)
 
 
+def positions(found: Iterable[object], most: int = 3) -> str:
+    """Positions in partitions for a sentence: the first ones, and how many more there are."""
+    shown = [str(one) for one in found]
+    more = [f"and {len(shown) - most} more"] if len(shown) > most else []
+    return "; ".join([*shown[:most], *more])
+
+
 def ranges(numbers: Iterable[int]) -> str:
     """Format numbers, with runs as ranges: "0-5, 7"."""
     runs: list[list[int]] = []

@@ -98,8 +98,12 @@ consumers/standfast/collector/collect/strangers.py:
   tests: [standfast/collector/collect/test_strangers]
   without:
     - why: A stranger in the group is told apart from the collector's own members.
-      text: if not instance.startswith(f"{self._name}-")]
-      becomes: if not instance]
+      text: if not one.instance.startswith(f"{self._name}-")]
+      becomes: if not one.instance]
+
+consumers/standfast/common/servers/members.py:
+  tests: [standfast/common/servers/test_members]
+  without:
     - why: A group that cannot be described is not taken for one without strangers.
       text: 'raise ConnectionError(f"the group cannot be described: error {error}")'
       becomes: return []

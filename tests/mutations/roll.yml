@@ -24,12 +24,6 @@ standfastctl/cluster/roll/gates.py:
     - why: The next broker waits until the leaders are back where they belong.
       text: found += led(cluster, seen.topics) if not seen.topics.complaint else []
       becomes: pass
-    - why: A consumer that stands still after a change is found.
-      text: if stuck
-      becomes: if False
-    - why: A script whose topics cannot be read is not well.
-      text: began.ends.get(t) and seen.ends.get(t)
-      becomes: began.ends.get(t)
     - why: A host that was not asked opens no gate.
       text: if host in seen.machines
       becomes: if True
@@ -85,7 +79,7 @@ standfastctl/tasks/roll/roll.py:
                 steps = self.order(seen)
       becomes: steps = self.order(seen)
     - why: What was staged after the roll showed what it does is not made live.
-      text: return self.shown is None or _staged(self.shown, step) == _staged(seen, step)
+      text: return self.shown is None or self.shown.staged(*at) == seen.staged(*at)
       becomes: return True
     - why: A step that is due again ends the roll in place of going round for ever.
       text: raise Stopped(f"{step.name} changed again after it was applied
@@ -98,8 +92,8 @@ standfastctl/tasks/roll/step.py:
       text: if row >= wanted
       becomes: if row >= 1
     - why: Consumers are judged on a partition that had no leader at the first look too.
-      text: _measured(seen) > _measured(first)
-      becomes: _measured(seen) and first is None
+      text: measured(seen) > measured(first)
+      becomes: measured(seen) and first is None
     - why: A broker that acknowledges no write is not well.
       text: own = unacknowledged(
       becomes: _ = unacknowledged(

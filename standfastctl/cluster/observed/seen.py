@@ -135,18 +135,48 @@ class TopicsSeen:
 
 
 @dataclass(frozen=True)
+class Position:
+    """A group's next record in a partition. `host` is where the partition is assigned, if known.
+    `since` is when the record was stored, in Unix seconds, if it could be fetched.
+    """
+
+    topic: str
+    partition: int
+    offset: int
+    host: str = ""
+    since: float | None = None
+
+    def __str__(self) -> str:
+        where = f", on {self.host}" if self.host else ""
+        return f"{self.topic}/{self.partition}, offset {self.offset}{where}"
+
+
+@dataclass(frozen=True)
 class GroupSeen:
     """A consumer group's positions.
 
     `committed` has the next offset to read by topic and partition, where the group committed one.
     `waiting` is when (Unix seconds) its oldest unread record was stored; None where it read all.
     `held` has the offsets at which open transactions begin; no consumer gets what lies behind them.
+    `behind` has the partitions whose next record is some seconds old, or cannot be fetched. The
+    `members` are counted only if there are such partitions.
     """
 
     committed: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
     waiting: float | None = None
     complaint: str = ""
     held: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
+    behind: tuple[Position, ...] = ()
+    members: int | None = None
+
+    @property
+    def commits(self) -> bool:
+        """Whether the group has committed any offset."""
+        return any(self.committed.values())
+
+    def offset(self, topic: str, partition: int) -> int:
+        """The next offset to read. Without a commit that is the log's start (auto.offset.reset)."""
+        return self.committed.get(topic, {}).get(partition, 0)
 
 
 @dataclass(frozen=True)
@@ -391,6 +421,10 @@ class Snapshot:
     def overridden(self, host: str) -> OverridesSeen:
         """The dynamic settings of a host's broker."""
         return self.overrides.get(host) or OverridesSeen(complaint=NOT_ASKED)
+
+    def staged(self, host: str, service: str) -> str | None:
+        """The staged set of a service on a host; None if there is none, or it was not seen."""
+        return self.machines[host].set_of(service).staged if host in self.machines else None
 
     def served(self, service: str) -> bool:
         """Whether the service was ever healthy on one of the machines that were looked at."""

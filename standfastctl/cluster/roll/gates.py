@@ -7,7 +7,7 @@ because the restart may cure it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health import servers as health
@@ -15,10 +15,11 @@ from standfastctl.cluster.health.created import with_repair
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.health.machines import free
 from standfastctl.cluster.migration import mute
-from standfastctl.cluster.model import AIDES, Cluster, Host, Phase, Script
+from standfastctl.cluster.model import AIDES, Cluster, Host, Phase
 from standfastctl.cluster.observed.seen import MachineSeen, Snapshot, TopicsSeen
 from standfastctl.cluster.recovery.under_way import inside, last_stand, narrowed, survivor
 from standfastctl.cluster.roll.due import WHOLE, Due
+from standfastctl.cluster.roll.progress import History, progress
 from standfastctl.cluster.roll.without import returned, waits
 from standfastctl.cluster.words import few, listed, places
 
@@ -183,7 +184,9 @@ def _quorum(cluster: Cluster, seen: Snapshot) -> list[Finding]:
 # --- after it was restarted ---
 
 
-def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
+def after(
+    cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot, history: History | None = None
+) -> list[Finding]:
     """Find what is wrong with the step's own service. `began` is a snapshot of its new process.
 
     If a finding lasts until the timeout, the roll puts the last good set back.
@@ -199,11 +202,13 @@ def after(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[
     elif step.service == "kafka":
         found += _rejoined(cluster, seen, cluster.hosts[step.host])
     elif step.service in cluster.consumers and not seen.topics.complaint:
-        found += progress(cluster, seen, began, [step.service])
+        found += progress(cluster, seen, began, step, history or History())
     return found
 
 
-def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list[Finding]:
+def around(
+    cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot, history: History | None = None
+) -> list[Finding]:
     """Find what is wrong with the rest of the cluster after a step. If a finding lasts until the
     timeout, the roll stops and leaves the host as it is.
     """
@@ -213,7 +218,7 @@ def around(cluster: Cluster, seen: Snapshot, step: Due, began: Snapshot) -> list
     found += replicas(cluster, seen.topics)
     if step.service == "kafka":
         found += led(cluster, seen.topics) if not seen.topics.complaint else []
-        found += progress(cluster, seen, began, cluster.consumers)
+        found += progress(cluster, seen, began, step, history or History())
     return found
 
 
@@ -251,41 +256,3 @@ def _rejoined(cluster: Cluster, seen: Snapshot, host: Host) -> list[Finding]:
         shown = f"out of sync for {places(late)}"
         found.append(Finding(what, "all replicas in sync", shown, where))
     return found + health.unread(seen.topics)
-
-
-def progress(
-    cluster: Cluster, seen: Snapshot, began: Snapshot, consumers: Iterable[str]
-) -> list[Finding]:
-    """Return a finding for each consumer that is stuck since `began`, or cannot be judged. A
-    partition is not stuck if its offset moved, reached the old end, or met an open transaction.
-    """
-    found = []
-    for name in consumers:
-        then, now = began.group(name), seen.group(name)
-        where = f"journalctl -u consumer-{name}.service on every host"
-        if now.complaint:
-            found.append(Finding(name, "its group's committed offsets", now.complaint, where))
-            continue
-        topics = cluster.consumers[name].topics
-        if unknown := [t for t in topics if not (began.ends.get(t) and seen.ends.get(t))]:
-            why = f"none for {listed(unknown)}"
-            found.append(Finding(name, "the end offsets of its topics", why, where))
-            continue
-        if isinstance(cluster.consumers[name], Script) and not any(now.committed.values()):
-            continue  # this script keeps its offsets outside Kafka
-        stuck = [
-            f"{topic}/{partition} offset {_at(now.committed, topic, partition)}"
-            for topic in topics
-            for partition, end in began.ends[topic].items()
-            if partition not in now.held.get(topic, {})
-            and _at(now.committed, topic, partition) < end
-            and _at(now.committed, topic, partition) <= _at(then.committed, topic, partition)
-        ]
-        if stuck:
-            shown = f"stuck at {', '.join(stuck[:4])}{' …' if len(stuck) > 4 else ''}"
-            found.append(Finding(name, "a consumer that makes progress", shown, where))
-    return found
-
-
-def _at(committed: Mapping[str, Mapping[int, int]], topic: str, partition: int) -> int:
-    return committed.get(topic, {}).get(partition, 0)

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.seen import SetSeen, Snapshot
+from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.plan import last_stand
 from standfastctl.cluster.roll import gates
@@ -32,6 +32,7 @@ from standfastctl.tasks.roll.journal import Journal, durations
 from standfastctl.tasks.roll.prune import old
 from standfastctl.tasks.roll.screen import View, names, names_of, since
 from standfastctl.tasks.roll.step import EVERY, SERVERS, Stepper, Stopped
+from standfastctl.tasks.roll.stuck import note_stuck
 
 GATE = 30.0  # seconds for a gate to open
 
@@ -121,6 +122,7 @@ class Roll:
         self.journal.write("begin", begins, **self.noted())
         try:
             with self.view, self.finishing():
+                self.fresh = None if note_stuck(self.stepper, steps) else self.fresh
                 while step := self.next():
                     self.take(step)
                     if self.interrupted:
@@ -240,7 +242,8 @@ class Roll:
 
     def was_shown(self, step: Due, seen: Snapshot) -> bool:
         """Whether the step's staged set is the same as when the roll showed its plan."""
-        return self.shown is None or _staged(self.shown, step) == _staged(seen, step)
+        at = step.host, step.service
+        return self.shown is None or self.shown.staged(*at) == seen.staged(*at)
 
     def left(self) -> list[Due]:
         """Look again, and return the steps that are still due."""
@@ -292,8 +295,3 @@ def _holes(seen: Snapshot) -> dict[str, str]:
     """Return, by machine, why its sets or its broker's dynamic settings could not be read."""
     silent = {name: o.complaint for name, o in seen.overrides.items() if o.complaint}
     return {**silent, **seen.unasked}
-
-
-def _staged(seen: Snapshot, step: Due) -> str | None:
-    machine = seen.machines.get(step.host)
-    return machine.sets.get(step.service, SetSeen()).staged if machine else None

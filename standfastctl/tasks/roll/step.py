@@ -22,6 +22,7 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll import commands, gates
 from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.roll.progress import History, measured
 from standfastctl.errors import CommandError
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.canary import unacknowledged
@@ -86,7 +87,7 @@ class Stepper:
     ) -> None:
         """`wait`: how many seconds a process may take to be well again."""
         self.cluster, self.sets, self.wait = cluster, sets, wait
-        self.journal, self.view = journal, view
+        self.journal, self.view, self.history = journal, view, History()
 
     def take(self, step: Due, count: str) -> None:
         """Make one process's set live, and wait until all is well. Raises Stopped. `count` is the
@@ -106,6 +107,7 @@ class Stepper:
             unwell.findings += self.last_words(step, began)
             self.put_back(step, unwell)
         self.end(step)
+        self.history.done.add((step.host, step.service))
         seconds = time.monotonic() - began
         self.view.lasted(step.service, seconds)
         more = {"seconds": round(seconds, 1)} if step.kind not in QUICK else {}
@@ -171,19 +173,20 @@ class Stepper:
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
         first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
         alone, around = ASKED.get(step.service, (AROUND, AROUND))
-        parts = around
+        parts, twice = around, step.service in self.cluster.consumers
         while True:
             looked = time.monotonic()
             seen = self.look_at(step.host, parts)
             machine = seen.machines.get(step.host)
             answered = looked if machine else answered
-            if machine and not gates.runs(machine, step) and _measured(seen) > _measured(first):
+            if machine and not gates.runs(machine, step) and measured(seen) > measured(first):
                 first = seen
-            own = gates.after(self.cluster, seen, step, first or seen)
+            judged = self.cluster, seen, step, first or seen, self.history
+            own = gates.after(*judged)
             whole, parts = parts == around, alone if own else around
             if not own and not whole:
                 continue  # the process is well: from now on check the rest too
-            rest = gates.around(self.cluster, seen, step, first or seen) if whole else []
+            rest = gates.around(*judged) if whole else []
             if step.service == "kafka" and not (row or own):
                 own = unacknowledged(self.cluster, seen, step.host)
             now = machine.units.get(step.unit, {}).get("NRestarts", "") if machine else ""
@@ -196,6 +199,8 @@ class Stepper:
                 wanted, began = AFTER_A_CRASH, began + AFTER_A_CRASH * EVERY
             if row >= wanted:
                 return
+            if row and twice and first:  # one move may have ended at a record that it fails on
+                first, twice = replace(first, groups=seen.groups), False
             if not own and rest and step.service == "kafka":
                 elect_preferred(self.cluster, seen.topics)
             lacks = [*own, *rest]
@@ -284,13 +289,6 @@ class Stepper:
         passed = time.monotonic() - began
         sentence = f"{unwell}; it was rolled back, and is healthy ({passed:.0f} s)"
         raise Stopped(sentence, unwell.findings)
-
-
-def _measured(seen: Snapshot | None) -> int:
-    """Count the partitions whose end and group offsets are known. A leaderless one has neither."""
-    if seen is None or any(group.complaint for group in seen.groups.values()):
-        return 0
-    return sum(map(len, seen.ends.values()))
 
 
 def _doing(step: Due) -> str:

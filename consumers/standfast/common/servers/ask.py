@@ -134,7 +134,8 @@ def servers(
     if "topics" in parts:
         pending["topics", ""] = begun(lambda: of_kafka(ask_kafka.topics))
     if "groups" in parts:
-        pending["groups", ""] = begun(lambda: of_kafka(partial(ask_kafka.groups, of["groups"])))
+        groups = partial(ask_kafka.groups, of["groups"], hosts=of["brokers"])
+        pending["groups", ""] = begun(lambda: of_kafka(groups))
     if "overrides" in parts:
         for name in of["brokers"]:
             pending["overrides", name] = begun(partial(of_broker, name))

@@ -15,10 +15,12 @@ from typing import Any
 
 from standfast import clients, deadlines
 from standfast.common.servers import grants, passwords, questions, quotas
-from standfast.common.servers.topic_log import following
+from standfast.common.servers.members import assigned
+from standfast.common.servers.topic_log import Next, following
 
 Answer = Mapping[str, Any]
 Until = deadlines.Deadline | float | None
+BEHIND = 3.0  # seconds for which a record is unread before its partition is listed as behind
 
 
 def left(until: Until) -> float:
@@ -124,26 +126,30 @@ def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> 
 
 
 def groups(
-    readers: Mapping[str, Sequence[str]], bootstrap: Sequence[str], until: Until = None
+    readers: Mapping[str, Sequence[str]],
+    bootstrap: Sequence[str],
+    until: Until = None,
+    hosts: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
     """Return {"groups": each group's offsets, "ends": the high watermarks}; `readers` are the
-    groups, each with the topics that it reads.
+    groups, each with the topics that it reads. `hosts` has the brokers' addresses by name.
 
     An offset is that of the group's next record: transaction markers, which nobody reads or
     commits, are skipped. "held" has the offsets at which an open transaction stops every reader.
-
-    A group's coordinator is never asked for the group itself: the library aborts the process where
-    the coordinator dies under that question (librdkafka issue 4605).
+    "behind" lists the partitions whose next record is old or cannot be fetched, each with the host
+    that it is assigned to. Only if there are any is the group asked for its "members", a count.
     """
     topics_read = sorted({topic for names in readers.values() for topic in names})
     tails = _ends(topics_read, bootstrap, until)
     if "complaint" in tails:
         return {"groups": dict.fromkeys(readers, tails), "ends": tails}
+
+    def group(name: str) -> Answer:
+        answer = _group(name, readers[name], tails["ends"], bootstrap, until)
+        return assigned(name, answer, bootstrap, hosts or {}) if answer.get("behind") else answer
+
     with ThreadPoolExecutor(max_workers=max(1, len(readers))) as pool:
-        answers = pool.map(
-            lambda name: _group(name, readers[name], tails["ends"], bootstrap, until), readers
-        )
-        found = dict(zip(readers, answers, strict=True))
+        found = dict(zip(readers, pool.map(group, readers), strict=True))
     return {"groups": found, "ends": tails}
 
 
@@ -232,11 +238,28 @@ def _group(
                 held.setdefault(topic, {})[str(number)] = one.offset
         stored += _opened(held, bootstrap, until)
         waiting = min(stored) / 1000 if stored else None
-        return {"committed": committed, "waiting": waiting, "held": held}
+        return {
+            "committed": committed,
+            "waiting": waiting,
+            "held": held,
+            "behind": _behind(behind, ahead),
+        }
     except KafkaException as error:
         return complaint(f"its coordinator did not respond ({words(error)})")
     finally:
         client.close()
+
+
+def _behind(places: Iterable[Any], ahead: Mapping[tuple[str, int], Next]) -> list[Answer]:
+    """List those of a group's `places` whose next record is old, or could not be fetched."""
+    found: list[Answer] = []
+    for place in places:
+        at = {"topic": place.topic, "partition": place.partition, "host": ""}
+        if (one := ahead.get((place.topic, place.partition))) is None:
+            found.append(at | {"offset": max(place.offset, 0), "since": None})
+        elif one.stored is not None and time.time() - one.stored / 1000 > BEHIND:
+            found.append(at | {"offset": one.offset, "since": one.stored / 1000})
+    return found
 
 
 def _opened(

@@ -56,7 +56,7 @@ def test_markers_of_transactions_behind_the_last_record_are_no_lag(
     """A transactional producer at rest: the group has all 14 records, three markers follow."""
     group = Group({0: 14}, logs={0: list(range(14))}, highs={0: 17})
     found = asked(monkeypatch, {"0": 17}, group)
-    assert found == {"committed": {TOPIC: {"0": 17}}, "waiting": None, "held": {}}
+    assert found == {"committed": {TOPIC: {"0": 17}}, "waiting": None, "held": {}, "behind": []}
 
 
 def test_an_open_transaction_is_a_lag_since_it_began(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,7 +64,28 @@ def test_an_open_transaction_is_a_lag_since_it_began(monkeypatch: pytest.MonkeyP
     group = Group({0: 17}, logs={0: list(range(17))}, highs={0: 17})
     all_of_it = Group({}, logs={0: list(range(23))})
     found = asked(monkeypatch, {"0": 23}, group, all_of_it)
-    assert found == {"committed": {TOPIC: {"0": 17}}, "waiting": 17.0, "held": {TOPIC: {"0": 17}}}
+    at = {TOPIC: {"0": 17}}
+    assert found == {"committed": at, "waiting": 17.0, "held": at, "behind": []}
+
+
+def test_partitions_with_old_or_unfetchable_records_are_behind(monkeypatch):
+    group = Group({0: 5, 1: 2}, logs={0: [7, 8], 1: [2]}, stops={1: 2})
+    monkeypatch.setattr(ask_kafka, "left", lambda _: 0.5)
+    found = asked(monkeypatch, {"0": 9, "1": 3}, group)["behind"]
+    assert [(at["partition"], at["offset"], at["since"]) for at in found] == [
+        (0, 7, 7.0),
+        (1, 2, None),
+    ]
+
+
+def test_a_group_that_keeps_up_is_not_asked_for_its_members(monkeypatch):
+    kafka, described = Kafka(), []
+    kafka.send(TOPIC, b"a")
+    monkeypatch.setattr(ask_kafka, "assigned", lambda name, *_: described.append(name))
+    for seconds in (600, 0):
+        monkeypatch.setattr(ask_kafka, "BEHIND", seconds)
+        ask_kafka.groups({f"after-{seconds}": [TOPIC]}, [kafka.bootstrap])
+    assert described == ["after-0"]
 
 
 def test_a_group_that_never_committed_has_read_a_log_without_records(
