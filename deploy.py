@@ -90,3 +90,7 @@ if connect.cluster().producers:
 
 if connect.cluster().monitors:
     monitor.start()
+
+# Last: the new consumers have been running meanwhile.
+if "kafka" in host.groups and part() is not Part.FILES:
+    consumers.confirm()

@@ -18,6 +18,7 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
 from standfastctl.cluster.model import Machine
 from standfastctl.connect import cluster
+from standfastctl.tasks.deploy import repairs
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -123,7 +124,7 @@ def program() -> str:
 @cache
 @or_stop
 def _rendered(name: str) -> dict[str, FileSet]:
-    sets = file_sets(cluster(), cluster().machines[name], artifacts())
+    sets = file_sets(cluster(), cluster().machines[name], artifacts(), partly=repairs())
     return {s.service: s for s in sets}
 
 

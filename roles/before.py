@@ -149,6 +149,8 @@ def report() -> None:
 def _stale(step: Step) -> str:
     if step.down:
         return "is not running, and has a new staged configuration: left to the roll"
+    if step.kind == "stop":
+        return "is no longer in the inventory: the roll stops it"
     if step.kind == "confirm":
         return "has not passed a health check with its configuration: the roll checks it again"
     how = "only a restart" if step.kind == "restart" else "the roll, without a restart,"

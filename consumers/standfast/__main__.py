@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 # Each module has add_arguments(parser) and run(args) -> exit code.
 SUBCOMMANDS = {
     "collect": "standfast.collector.collect.collector",
+    "run": "standfast.common.program.run",
     "tally": "standfast.collector.audit.tally",
     "audit": "standfast.collector.audit.audit",
     "refill": "standfast.collector.audit.refill_command",
@@ -52,6 +53,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help has details)
   spool       show the records waiting in a feed's spool, or send them
   relay       accept records over HTTP from local applications, and spool them
   collect     store topics in a durable sink, without loss or duplicates
+  run         start a consumer's own program, with its variables
   tally       print what a sink holds, as JSON
   audit       compare a sink with the log, record by record
   refill      copy missing records from the log into a sink

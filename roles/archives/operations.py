@@ -12,8 +12,10 @@ import roles
 from roles.archives.facts import Unpacked
 from standfastctl.archives.archive import sha256
 from standfastctl.archives.pytree import tag
+from standfastctl.cluster.files.layout import PROGRAMS
 from standfastctl.cluster.files.render import Artifact
 
+SCRIPTS = f"{PROGRAMS}/scripts/"  # the libraries of the users' programs
 UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
 
 
@@ -56,6 +58,8 @@ def commands(artifact: Artifact, upload: str, checksum: str) -> list[str]:
         f"if [ -d {new}/lib ] && [ ! -e {new}/libs ]; then ln -s lib {new}/libs; fi",
         # Python's own libraries are compiled once, here: a service cannot write beside them.
         f"if [ -x {new}/bin/standfast ]; then python3 -m compileall -qx '{UNUSED}' {new}/lib; fi",
+        # So are a user's, in which a wheel may have files for another Python.
+        *[f"{{ python3 -m compileall -qq {new}/lib || true; }}"] * new.startswith(SCRIPTS),
         f"touch {new}/.whole",
         "sync",
         f"rm -rf {old} && if [ -e {artifact.path} ]; then mv {artifact.path} {old}; fi",

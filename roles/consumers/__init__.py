@@ -1,21 +1,43 @@
-"""The consumers: Standfast's collectors and the users' own scripts, all on every host."""
+"""The consumers: Standfast's collectors and the users' own programs, all on every host."""
 
 from __future__ import annotations
 
+from pyinfra import host, logger
 from pyinfra.api import deploy
 
 import roles
-from roles.consumers.operations import try_sink
+from roles.consumers.operations import mark_good, stay_up, try_sink
 from roles.sets.operations import activate
+from standfastctl.archives.requirements import overruled
+from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.model import Handler
 from standfastctl.connect import cluster
+from standfastctl.tasks.deploy import repairs
 
 
 @deploy("Start the consumers")
 def start() -> None:
-    for name in cluster().with_sinks:
-        if not cluster().in_parts(name):
+    """Start them. Unless this deploy repairs the cluster, `confirm` waits for the new ones."""
+    sets = _sets()
+    for wanted in sets:
+        if wanted.service in cluster().with_sinks and not cluster().in_parts(wanted.service):
             # A collector waits for its sink for ever, so the deploy would report success.
-            wanted = roles.rendered()[name]
-            try_sink(name=f"Test the sink of {name}", wanted=wanted, tool=roles.program())
-    sets = [roles.rendered()[name] for name in cluster().consumers]
-    activate(name="Start the consumers", sets=sets, waits=roles.ready(sets))
+            try_sink(name=f"Test the sink of {wanted.service}", wanted=wanted, tool=roles.program())
+    activate(name="Start the consumers", sets=sets, waits=roles.ready(sets), on_trial=not repairs())
+    for name, one in cluster().programs.items() if host.name == min(cluster().hosts) else ():
+        if isinstance(one, Handler) and one.requirements and (ours := overruled(one.requirements)):
+            logger.warning(f"{name} runs with the collector's {ours}, not as in {one.requirements}")
+
+
+@deploy("Watch the new consumers")
+def confirm() -> None:
+    """Two operations, so that a set is good nowhere unless it stays up everywhere. The next deploy
+    then replaces it on every host.
+    """
+    if not repairs():
+        stay_up(name="See that the new consumers stay up", sets=_sets())
+        mark_good(name="Note that the new consumers are healthy", sets=_sets())
+
+
+def _sets() -> list[FileSet]:
+    return [one for name in cluster().consumers if not (one := roles.rendered()[name]).unread]

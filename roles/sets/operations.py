@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import io
+import json
 import shlex
 import tarfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -11,15 +13,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from pyinfra import host
 from pyinfra.api import StringCommand, operation
 
+import roles
 from roles.sets.facts import read
+from standfastctl.archives.archive import MTIME
 from standfastctl.cluster.files.layout import SETS
 from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.inventory.program_files import DIGESTS
 from standfastctl.cluster.observed.seen import MachineSeen, SetSeen
 from standfastctl.cluster.roll.commands import link
 from standfastctl.cluster.roll.due import is_staged
 
 Commands = Iterator[str | StringCommand]
 RELOAD = "systemctl daemon-reload"
+LINE = 3 * 2**18  # bytes in one line of base64, which needs no padding then
 
 
 @operation()
@@ -30,14 +36,14 @@ def stage(sets: list[FileSet]) -> Commands:
     What runs is not touched: `current` stays.
     """
     seen = read(host)
-    missing = [s for s in sets if not (seen and is_staged(s, seen.set_of(s.service)))]
+    missing = [s for s in sets if not (s.unread or (seen and is_staged(s, seen.set_of(s.service))))]
     if not missing:
         host.noop("every configuration is staged")
         return
     # Use standard input: everybody could read an uploaded file, and the passwords in it.
-    yield StringCommand(
-        " && ".join(unpack(missing)), _stdin=base64.b64encode(archive(missing)).decode()
-    )
+    data = memoryview(roles.or_stop(archive)(missing))
+    lines = [base64.b64encode(data[at : at + LINE]).decode() for at in range(0, len(data), LINE)]
+    yield StringCommand(" && ".join(unpack(missing)), _stdin=lines)
 
 
 def unpack(sets: list[FileSet]) -> list[str]:
@@ -49,12 +55,13 @@ def unpack(sets: list[FileSet]) -> list[str]:
         f"mkdir -p {SETS}/.new",
         f"base64 -d | tar -C {SETS}/.new -xf -",
     ]
+    if any(s.copies for s in sets):
+        commands.append("sync")  # a look trusts DIGESTS, so a power cut must not leave holes
     for s in sets:
-        commands += [
-            f"chown {s.user} {SETS}/.new/{s.service}/{s.fingerprint}/{shlex.quote(name)}"
-            for name in sorted(s.secrets)
-        ]
         new = f"{SETS}/.new/{s.service}/{s.fingerprint}"
+        if s.secrets:
+            closed = f"-type f ! -perm -004 ! -name {DIGESTS}"
+            commands.append(f"find {new} {closed} -exec chown {s.user} {{}} +")
         commands += [
             f"mkdir -p {SETS}/{s.service}",
             f"if [ -d {s.path} ]; then {_over(new, s.path)}; else mv -T {new} {s.path}; fi",
@@ -69,27 +76,49 @@ def _over(new: str, old: str) -> str:
     `old` may be the current set. If it were gone for an instant, a power cut could leave the
     service without its unit, and systemd would call the unit bad until its next reload.
     """
-    stranger = f'[ -f "{new}/${{f##*/}}" ] && [ ! -d "$f" ] || rm -rf "$f"'
+    strangers = (
+        f'for f; do n="{new}${{f#{old}}}"; '
+        'if [ -d "$f" ] && [ ! -L "$f" ]; then [ -d "$n" ]; else [ -f "$n" ]; fi || rm -rf "$f"; '
+        "done"
+    )
+    move = (
+        f'for f; do o="{old}${{f#{new}}}"; if [ -d "$f" ]; then '
+        'mkdir -p "$o" && chown --reference="$f" "$o" && chmod --reference="$f" "$o"; '
+        'else mv -fT "$f" "$o"; fi || exit 1; done'
+    )
     return (
-        f"for f in {old}/* {old}/.[!.]*; do {stranger}; done && sync && "
-        f"find {new} -mindepth 1 -exec mv -ft {old} {{}} + && "
-        f"chown --reference={new} {old} && chmod --reference={new} {old}"
+        f"find {old} -mindepth 1 -depth -exec sh -c {shlex.quote(strangers)} sh {{}} + && sync && "
+        f"find {new} -exec sh -c {shlex.quote(move)} sh {{}} +"
     )
 
 
 def archive(sets: list[FileSet]) -> bytes:
     """A tar of the sets, <service>/<fingerprint>/<file>, owned by root; a secret can be read by
-    its owner alone.
+    its owner alone. Raises OSError.
     """
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for s in sets:
-            for name, text in sorted(s.files.items()):
-                data = text.encode(errors="surrogateescape")
+            for name, mode, data in _contents(s):
                 info = tarfile.TarInfo(f"{s.service}/{s.fingerprint}/{name}")
-                info.size, info.mode = len(data), 0o400 if name in s.secrets else 0o644
+                info.size, info.mode, info.mtime = len(data), mode, MTIME * (name in s.copies)
                 tar.addfile(info, io.BytesIO(data))
     return buffer.getvalue()
+
+
+def _contents(s: FileSet) -> Iterator[tuple[str, int, bytes]]:
+    """Yield the name, mode and bytes of each file. DIGESTS is for queries/look.py."""
+    for name, text in sorted(s.files.items()):
+        yield name, s.mode(name), text.encode(errors="surrogateescape")
+    known = {}
+    for name, file in s.copies.items():
+        data = file.content()
+        if hashlib.sha256(data).hexdigest() != s.digests[name]:
+            raise OSError(f"{file.path} has changed during the deploy: deploy again")
+        known[name] = [len(data), MTIME, s.digests[name]]
+        yield name, s.mode(name), data
+    if known:
+        yield DIGESTS, 0o400, json.dumps(known).encode()
 
 
 @operation()
@@ -98,11 +127,13 @@ def activate(
     waits: Mapping[str, str] | None = None,
     then: str | None = None,
     rolled: bool = True,
+    on_trial: bool = False,
 ) -> Commands:
     """Bring services up, all at once. A new service starts on its staged set, and a stopped one on
     the set that it had. `bring_up` has the details; `waits` is by service.
     """
-    each = [bring_up(s, read(host), (waits or {}).get(s.service), then, rolled) for s in sets]
+    seen, waits = read(host), waits or {}
+    each = [bring_up(s, seen, waits.get(s.service), then, rolled, on_trial) for s in sets]
     if any(each):
         yield together(each)
     else:
@@ -133,6 +164,7 @@ def bring_up(
     wait: str | None = None,
     then: str | None = None,
     rolled: bool = True,
+    on_trial: bool = False,
 ) -> list[str]:
     """The commands that bring a service up; none where it runs.
 
@@ -142,7 +174,8 @@ def bring_up(
     new set.
 
     `wait` is a command that returns when the service is healthy, or fails with a sentence. `then`
-    is a command that runs once the set's files are in place.
+    is a command that runs once the set's files are in place. With `on_trial` a new service is only
+    started: the caller watches it, and sets `good`.
     """
     here, unit = seen.set_of(wanted.service) if seen else SetSeen(), wanted.unit or ""
     active, enabled = (seen.runs(unit), seen.is_enabled(unit)) if seen else (False, False)
@@ -173,8 +206,8 @@ def bring_up(
         # A first start that failed is tried again on what is staged now.
         word = "restart" if first and here.running != wanted.fingerprint else "start"
         commands.append(f"systemctl {word} --no-block {wanted.unit}")
-        commands += [wait] if wait else []
-    if first:
+        commands += [wait] if wait and not (first and on_trial) else []
+    if first and not on_trial:
         commands.append(f"{link(wanted.service, wanted.fingerprint, 'good')} && sync")
     return commands
 

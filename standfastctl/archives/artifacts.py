@@ -178,4 +178,4 @@ def _package(root: Path, *files: Path) -> str:
 
 def _digest(*inputs: str | Path) -> str:
     """Over texts and files' contents, and the code that builds a tree of them."""
-    return stamp.digest([*inputs, Path(pytree.__file__)])[:KEPT]
+    return stamp.digest([*inputs, *pytree.CODE])[:KEPT]

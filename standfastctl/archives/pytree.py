@@ -4,7 +4,8 @@
     lib/            the package `standfast` and its locked dependencies, from wheels alone
     .cp311          empty; tells a deploy which Python the tree is for
 
-Wheels are chosen for the hosts' Python and libc, not for the controller's.
+Wheels are chosen for the hosts' Python and libc, not for the controller's. The tree of a user's
+program has its own `lib/`, and its wheels' commands in `bin/`.
 """
 
 from __future__ import annotations
@@ -17,16 +18,19 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
 from standfastctl.archives import archive, stamp
 from standfastctl.archives.errors import BuildError
+from standfastctl.archives.requirements import for_hosts
 from standfastctl.cluster.files.layout import BIN
 from standfastctl.cluster.system import needs
 from standfastctl.paths import HOME, PROJECT
 
 CONSUMERS = HOME / "consumers"
+CODE = (Path(__file__), Path(__file__).with_name("requirements.py"))  # what builds a tree
 GLIBC = needs.GLIBC[1]  # no wheel may ask for a newer glibc 2 than every host has
 EPOCH = str(archive.MTIME)
 PIP_SECONDS = 600
@@ -56,7 +60,7 @@ def build_host(python: str, out: Path, machine: str = platform.machine()) -> boo
     lock = CONSUMERS / "requirements.lock"
     files = sources()
     names = [str(path.relative_to(CONSUMERS)) for path in files]
-    inputs = stamp.digest([python, machine, *names, *files, lock, Path(__file__)])
+    inputs = stamp.digest([python, machine, *names, *files, lock, *CODE])
     write = partial(_write_host, files, lock, python, machine, out)
     return stamp.make(out, inputs, write, python=python, processor=machine)
 
@@ -83,20 +87,21 @@ def build_tree(
     machine: str = platform.machine(),
     glibc: int = GLIBC,
 ) -> Path:
-    """Make `out`, a tar of `lib/` with what a user's own requirements file asks for; returns `out`.
+    """Make `out`, a tar of what a user's own requirements file asks for; returns `out`.
 
     Every line needs hashes (pip-compile --generate-hashes). Raises BuildError where the file is
     missing, a hash is missing or differs, or a package has no wheel for this Python.
     """
     if not requirements.is_file():
         raise BuildError(str(requirements), "no such requirements file")
-    inputs = stamp.digest([python, machine, str(glibc), requirements, Path(__file__)])
+    inputs = stamp.digest([python, machine, str(glibc), requirements, *CODE])
 
     def write() -> None:
         with tempfile.TemporaryDirectory(dir=_cache(), prefix="tree-") as folder:
             temp = Path(folder)
             _install(requirements, python, machine, temp / "lib", str(requirements), glibc=glibc)
-            archive.write(out, [_mark(python), *_members(temp / "lib")])
+            commands = list(_commands(temp / "lib" / "bin"))
+            archive.write(out, [_mark(python), *commands, *_members(temp / "lib")])
 
     named = os.path.relpath(requirements, PROJECT)
     stamp.make(out, inputs, write, python=python, processor=machine, requirements=named)
@@ -165,13 +170,14 @@ def _install(
 ) -> None:
     """Fill `lib` from wheels, those of the cache where it has them all, else fetched into it.
 
-    `more_wheels` are folders with our own. Our lock names all that they need; pip would look for
-    the newest release beside it, and refuse that one for its missing hash.
+    `more_wheels` are folders with our own. A lock names all that is needed. pip would resolve it
+    again for this machine's Python, and refuse what it finds for its missing hash.
     """
     wheels = _cache() / f"wheels-{tag(python)}-{machine}"
     wheels.mkdir(exist_ok=True)
-    target = [*wheels_for(python, machine, glibc), f"--requirement={requirements}"]
-    target += ["--no-deps"] if more_wheels else []
+    lock = lib.with_name("lock.txt")
+    lock.write_text(for_hosts(requirements, python, machine), "utf-8")
+    target = [*wheels_for(python, machine, glibc), "--no-deps", f"--requirement={lock}"]
     found = [f"--find-links={folder}" for folder in (wheels, *more_wheels)]
     install = ["install", "--no-index", "--no-compile", f"--target={lib}", *found, *target]
     try:
@@ -188,6 +194,16 @@ def _install(
 
 def _mark(python: str) -> archive.Member:
     return archive.Member(f".{tag(python)}", 0o644, b"")
+
+
+def _commands(folder: Path) -> Iterator[archive.Member]:
+    """The wheels' commands. Those in Python get the hosts' interpreter in place of this one."""
+    ours = re.escape(os.fsencode(sys.executable))
+    # Where a path is long or has a blank, pip starts it through the shell.
+    head = rb"\A#!(%b|/bin/sh\n'''exec' .*%b.*\n' ''')" % (ours, ours)
+    for path in filter(Path.is_file, folder.glob("*")):
+        content = re.sub(head, f"#!{BIN}/python3".encode(), path.read_bytes())
+        yield archive.Member(f"bin/{path.name}", 0o755, content)
 
 
 def _members(lib: Path) -> list[archive.Member]:

@@ -116,6 +116,7 @@ def _by_hosts(state: State, changes: Callable[[OperationMeta], bool]) -> Iterato
 def _staged(stale: Sequence[Step]) -> list[str]:
     """Return a line for each unit and what it needs, with all of its hosts."""
     how = {"restart": "needs a restart", "confirm": "needs a health check"}
+    how["stop"] = "is removed, and needs to be stopped"
     hosts: dict[str, list[str]] = {}
     for step in stale:
         need = "is down" if step.down else how.get(step.kind, "needs no restart")

@@ -97,16 +97,22 @@ def applies(path: str) -> bool:
 
 
 def files(folder: Path, secrets: list[str]) -> dict[str, Any]:
-    """Describe a set's files. The text of secrets and of files closed to others is left out."""
-    found = {}
-    for path in sorted(p for p in folder.iterdir() if p.is_file()):
-        content, status = path.read_bytes(), path.stat()
-        secret = path.name in secrets or not status.st_mode & 0o004
-        found[path.name] = {
-            "digest": hashlib.sha256(content).hexdigest(),
+    """Describe a set's files. Secrets, files closed to others and those in .digests have no text.
+    The last may be large: they are read only if their size or time has changed.
+    """
+    found, known = {}, {}
+    with contextlib.suppress(ValueError):
+        known = record(f"{folder}/.digests") or {}
+    for path in sorted(p for p in folder.rglob("*") if p.is_file() and p != folder / ".digests"):
+        name, status = str(path.relative_to(folder)), path.stat()
+        same = known.get(name, [])[:2] == [status.st_size, status.st_mtime]
+        content = b"" if same else path.read_bytes()
+        hidden = name in secrets or name in known or not status.st_mode & 0o004
+        found[name] = {
+            "digest": known[name][2] if same else hashlib.sha256(content).hexdigest(),
             "mode": status.st_mode & 0o7777,
             "owner": owner(status),
-            "text": None if secret else content.decode("utf-8", "replace"),
+            "text": None if hidden else content.decode("utf-8", "replace"),
         }
     return found
 
@@ -395,7 +401,9 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "disks": disks(asked["disks"]),
         "listeners": listening,
         "peers": peers({one["port"] for one in listening}),
-        "consumer_units": sorted(p.name for p in UNITS.glob("consumer-*") if p.is_symlink()),
+        "consumer_units": sorted(
+            p.name for p in UNITS.glob("consumer-*") if (link(p) or "").startswith(f"{SETS}/")
+        ),
         "whole": [path for path in asked["archives"] if Path(path, ".whole").exists()],
         "sysctl": sysctls(asked["sysctl"]),
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),

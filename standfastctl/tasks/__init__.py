@@ -46,23 +46,30 @@ def refuse_unsupported(task: str) -> None:
 
 
 def render(
-    cluster: Cluster, build: bool = True, producers: bool = False
+    cluster: Cluster, build: bool = True, producers: bool = False, partly: bool = False
 ) -> dict[str, list[FileSet]]:
     """Render the sets of every node that is not down for days, and with `producers` theirs too.
     Raises BuildError or OSError if an archive or a password file is missing. `build` is that of
-    `artifacts`.
+    `artifacts`, and `partly` that of `file_sets`.
     """
     archives = artifacts(cluster, build)
     machines = cluster.there(cluster.scraped) if producers else cluster.present
-    return {n: file_sets(cluster, v, archives) for n, v in machines.items()}
+    return {n: file_sets(cluster, v, archives, partly) for n, v in machines.items()}
 
 
-def rendered(cluster: Cluster, producers: bool = False) -> dict[str, list[FileSet]]:
-    """As render, but exits with 1 and the error's sentence where something is missing."""
+def rendered(
+    cluster: Cluster, producers: bool = False, partly: bool = True
+) -> dict[str, list[FileSet]]:
+    """As render, but exits with 1 and the error's sentence where something is missing. A consumer's
+    secret gives only a warning, so that a colleague who lacks it can still roll and recover.
+    """
     try:
-        return render(cluster, producers=producers)
+        sets = render(cluster, producers=producers, partly=partly)
     except (BuildError, OSError) as error:
         connect.die(str(error))
+    for name, why in {s.service: s.unread for of in sets.values() for s in of if s.unread}.items():
+        print(f"standfast: warning: {why}. {name} is not deployed from here", file=sys.stderr)
+    return sets
 
 
 def run_on(

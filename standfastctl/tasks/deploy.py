@@ -12,6 +12,7 @@ from enum import StrEnum
 from standfastctl import connect, deployer
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import allow, ssh
+from standfastctl.connect.inventory import SECURING
 from standfastctl.errors import RemoteError
 
 PART = "STANDFAST_PART"
@@ -31,6 +32,13 @@ class Part(StrEnum):
 def part() -> Part:
     """Return how much the deploy does that this process is."""
     return Part(os.environ.get(PART, Part.ALL))
+
+
+def repairs() -> bool:
+    """Whether this deploy is a step of `replace`, `restore` or the like. A user's program must not
+    stop these: neither by a secret that this control node lacks, nor by crashing.
+    """
+    return PART in os.environ and SECURING not in os.environ
 
 
 def deploy(

@@ -159,7 +159,7 @@ standfastctl/cluster/files/readback.py:
       text: _same(name, _properties(text), meant)
       becomes: pass
     - why: No word of a command becomes an option of systemd's.
-      text: _same(name, unitfile.words(line), unitfile.located(values["consumer"].command))
+      text: _same(name, unitfile.words(line), values["words"])
       becomes: pass
     - why: No password ends its line.
       text: _same("pgpass", found, [list(login) for login in logins])

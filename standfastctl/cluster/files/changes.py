@@ -2,11 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Collection, Mapping
 from difflib import SequenceMatcher
+
+from standfastctl.cluster.words import few
 
 SHOWN = 6
 SECRET = "another content (a secret: not shown)"  # all that is said of a secret's change
+CHANGED = "another content"  # likewise of a file whose text is not read back
+
+
+def digest_changes(
+    old: Mapping[str, str], new: Mapping[str, str], secrets: Collection[str]
+) -> dict[str, str]:
+    """Compare files by their digests. Return what changed, by single file or by top folder."""
+    found, folders = {}, defaultdict(list)
+    for name in sorted(name for name in old.keys() | new.keys() if old.get(name) != new.get(name)):
+        how = "added" if name not in old else "removed" if name not in new else ""
+        folder, slash, inside = name.partition("/")
+        if slash:
+            folders[f"{folder}/"].append(f"{inside} {how or 'changed'}")
+        else:
+            found[name] = how or (SECRET if name in secrets else CHANGED)
+    return found | {folder: few(said, SHOWN) for folder, said in folders.items()}
 
 
 def changes(old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:

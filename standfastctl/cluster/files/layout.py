@@ -40,7 +40,6 @@ FIREWALL = "standfast-firewall.service"
 PROBE = f"{SETS}/probe/staged/probe.toml"
 TOPICS = f"{SETS}/topics/staged/topics.toml"
 COLLECTOR = f"{SETS}/{{}}/current/collector.toml"  # {}: its name
-ENVIRONMENT = ".environment"  # among a consumer's files: its variables, for its user alone
 PAGE = f"{SETS}/page/current/page.toml"
 REPLACEMENT = f"{STATE}/replacement.json"  # on the new machine while `fab replace` is under way
 ROLLS = f"{STATE}/roll.jsonl"  # the journal of rolls

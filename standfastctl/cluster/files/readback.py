@@ -36,7 +36,7 @@ def check(name: str, text: str, values: Mapping[str, Any]) -> None:
             _same(name, found["sink"], there)
     elif values.get("command"):
         (line,) = unitfile.directives(text)["ExecStart"]
-        _same(name, unitfile.words(line), unitfile.located(values["consumer"].command))
+        _same(name, unitfile.words(line), values["words"])
 
 
 def pgpass(logins: Sequence[Sequence[str]]) -> str:

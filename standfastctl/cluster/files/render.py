@@ -15,10 +15,12 @@ from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from typing import Any
 
-from standfastctl.cluster.files import layout, readback
+from standfastctl.cluster.files import layout, program, readback
 from standfastctl.cluster.files.entrances import Entrance, entrances, listens, of_monitor
 from standfastctl.cluster.files.templating import as_yaml, environment
-from standfastctl.cluster.files.unitfile import located, quoted
+from standfastctl.cluster.files.unitfile import quoted
+from standfastctl.cluster.inventory.handlers import import_path
+from standfastctl.cluster.inventory.program_files import VARIABLES, ProgramFile, digest
 from standfastctl.cluster.model import (
     CONTROLLER,
     CONTROLLER_IDS,
@@ -45,7 +47,6 @@ from standfastctl.cluster.security.quotas import quotas
 from standfastctl.cluster.settings import values as settings
 from standfastctl.cluster.settings.created import created
 from standfastctl.cluster.settings.protocol import newest
-from standfastctl.paths import PROJECT
 
 PRODUCERS = "producers.toml"  # among the files of "topics", if there are producers
 KEPT = 16  # digits of a fingerprint: enough to tell sets apart, few enough to read aloud
@@ -88,6 +89,9 @@ class FileSet:
     `service` names the folder in layout.SETS, `unit` its systemd unit (None where nothing runs),
     `user` whom the service runs as. `files` maps a name to its text, `links` to where the system
     looks for it. `secrets` names those that only that user may read, and that are never shown.
+
+    `copies` are further files of a user's program, which are compared by their digests alone.
+    `unread` says why one of its secrets could not be read. Such a set must not be staged.
     """
 
     service: str
@@ -96,11 +100,19 @@ class FileSet:
     files: Mapping[str, str]
     links: Mapping[str, str] = field(default_factory=dict)
     secrets: frozenset[str] = frozenset()
+    copies: Mapping[str, ProgramFile] = field(default_factory=dict)
+    executables: frozenset[str] = frozenset()
+    unread: str = ""
+
+    def mode(self, name: str) -> int:
+        """A file's mode on a host."""
+        return program.mode(name in self.secrets, name in self.executables)
 
     @cached_property
     def digests(self) -> dict[str, str]:
         """SHA-256 (hexadecimal) of each file, by name."""
-        return {name: sha256(text) for name, text in sorted(self.files.items())}
+        texts = {name: sha256(text) for name, text in sorted(self.files.items())}
+        return texts | {name: digest(file) for name, file in self.copies.items()}
 
     @cached_property
     def fingerprint(self) -> str:
@@ -135,8 +147,12 @@ def sha256(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
 
 
-def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[FileSet]:
-    """Every set that `machine` holds, in the order in which its services start."""
+def file_sets(
+    cluster: Cluster, machine: Machine, artifacts: Artifacts, partly: bool = False
+) -> list[FileSet]:
+    """Every set that `machine` holds, in the order in which its services start. Raises OSError;
+    with `partly`, not for a consumer's `secrets`.
+    """
     render = _Renderer(cluster, artifacts)
     if machine.name in cluster.monitors:
         return render.monitor(cluster.monitors[machine.name])
@@ -156,6 +172,8 @@ def file_sets(cluster: Cluster, machine: Machine, artifacts: Artifacts) -> list[
     if isinstance(machine, Host):
         sets.append(render.guardian(machine))
         sets += [render.consumer(machine, consumer) for consumer in cluster.consumers.values()]
+    if not partly and (unread := next((one.unread for one in sets if one.unread), "")):
+        raise OSError(unread)
     return sets
 
 
@@ -382,41 +400,35 @@ class _Renderer:
         )  # fmt: skip
 
     def consumer(self, machine: Host, consumer: Collector | Script) -> FileSet:
-        cluster, name = self.cluster, consumer.name
+        cluster, name, host = self.cluster, consumer.name, self.artifacts.host.path
         unit = f"consumer-{name}.service"
-        files: dict[str, str] = {}
-        secrets: frozenset[str] = frozenset()
+        own = program.own(consumer) if isinstance(consumer, Program) else program.Own()
+        trees = [tree.path] if (tree := self.artifacts.scripts.get(name)) else []
+        files = own.files
         values: dict[str, object] = {"machine": machine, "consumer": consumer}
-        own = self.artifacts.scripts.get(name)
-        if isinstance(consumer, Program):
-            single = [path for path in consumer.files if not (PROJECT / path).is_dir()]
-            files |= {path.name: (PROJECT / path).read_text("utf-8") for path in single}
-        if isinstance(consumer, Handler) and (consumer.env or consumer.secrets):
-            variables = {**consumer.env, **consumer.secret_values()}
-            files[layout.ENVIRONMENT] = "".join(f"{n}={v}\0" for n, v in sorted(variables.items()))
-            secrets |= {layout.ENVIRONMENT}
         if isinstance(consumer, Collector):
             sink = cluster.sinks.get(consumer.sink)
-            folders = consumer.files if isinstance(consumer, Handler) else ()
-            imports = [".", *(path.name for path in folders if (PROJECT / path).is_dir())]
+            folders = import_path(consumer, own.names) if isinstance(consumer, Handler) else []
             files["collector.toml"] = self.text(
                 name, "consumers/collector.toml", sink=sink,
                 risk=cluster.risks.get(f"sinks.{consumer.sink}.kind"),
-                imports=[*imports, *([f"{own.path}/lib"] if own else [])],
+                imports=[*folders, *(f"{path}/lib" for path in trees)], variables=VARIABLES,
                 bootstrap=cluster.bootstrap.split(","), **values,
             )  # fmt: skip
             if sink and (logins := sink.logins()):
                 files["pgpass"] = readback.pgpass(logins)
-                secrets |= {"pgpass"}
+                own.secrets.add("pgpass")
             if isinstance(sink, PostgresqlSink) and sink.authority:
                 files["sink-ca.crt"] = sink.trusted()
             running: dict[str, object] = {"command": None, "watchdog": True}
         else:
-            libraries = [*([own] if own else []), self.artifacts.host]
+            words = program.command(consumer, own.names, f"{host}/bin/standfast")
             running = {
-                "command": quoted(located(consumer.command)),
+                "words": words,
+                "command": quoted(words),
                 "watchdog": consumer.watchdog,
-                "pythonpath": ":".join(f"{a.path}/lib" for a in libraries),
+                "path": ":".join([layout.BIN, *(f"{path}/bin" for path in trees)]),
+                "pythonpath": ":".join(f"{path}/lib" for path in (*trees, host)),
             }
         files[unit] = self.text(name, "consumers/consumer.service", **values, **running)
         for kind, rows in (
@@ -425,7 +437,10 @@ class _Renderer:
         ):
             template = f"consumers/{kind}.properties"
             files[f"{kind}.properties"] = self.text(name, template, settings=rows, **values)
-        return FileSet(name, unit, "standfast", files, _unit_link(unit), secrets)
+        return FileSet(
+            name, unit, "standfast", files, _unit_link(unit), frozenset(own.secrets),
+            own.copies, frozenset(own.executables), own.unread,
+        )  # fmt: skip
 
 
 @cache  # the text is the same for every host

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from itertools import zip_longest
 
 from standfastctl.cluster.files import unitfile
-from standfastctl.cluster.files.changes import SECRET
+from standfastctl.cluster.files.changes import CHANGED, SECRET
 from standfastctl.cluster.files.difference import Difference, difference
 from standfastctl.cluster.files.layout import SETS
 from standfastctl.cluster.files.render import FileSet, fingerprint
@@ -173,7 +173,7 @@ def files(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
         here = seen.set_of(wanted.service)
         there = here.files.get(here.staged or "", {})
         differs = [
-            name for name in sorted(wanted.files.keys() | there) if _differs(wanted, there, name)
+            name for name in sorted(wanted.digests.keys() | there) if _differs(wanted, there, name)
         ]
         folder = f"{SETS}/{wanted.service}"
         found += [
@@ -199,8 +199,10 @@ def _line(wanted: FileSet, there: FileSeen | None, name: str) -> tuple[str, str]
     """Return the first line that differs, as rendered and as found. Never quote a secret."""
     if there is None:
         return "the file", "no such file"
-    if name not in wanted.files:
+    if name not in wanted.digests:
         return "no such file", "a file that Standfast did not write"
+    if name in wanted.copies:
+        return "the file in the repository", CHANGED
     if name in wanted.secrets or there.text is None:
         return "the rendered secret", SECRET
     ours, theirs = wanted.files[name].splitlines(), there.text.splitlines()
@@ -232,13 +234,17 @@ def guarded(sets: Iterable[FileSet], seen: MachineSeen) -> list[Finding]:
             for name, file in there.items():
                 path = f"{SETS}/{wanted.service}/{folder}/{name}"
                 now = f"{file.owner} {file.mode:04o}"
-                if name in wanted.secrets:
+                # An earlier set may have secrets that the inventory no longer has.
+                former = folder != here.staged and not file.mode & 0o077
+                if name in wanted.secrets or former:
                     if file.mode & 0o077 or file.owner not in (wanted.user, "root"):
-                        where = f"chmod 400 {path}; others may have read it: change the password"
-                        found.append(Finding(path, f"{wanted.user} 0400", now, where))
+                        mode = 0o400 | file.mode & 0o100
+                        then = "others may have read it: change the password"
+                        where = f"chmod {mode:o} {path}; {then}"
+                        found.append(Finding(path, f"{wanted.user} {mode:04o}", now, where))
                 elif file.mode & 0o022 or file.owner != "root":
-                    where = f"chown root {path}; chmod 644 {path}"
-                    found.append(Finding(path, "root 0644", now, where))
+                    where = f"chown root {path}; chmod {wanted.mode(name):o} {path}"
+                    found.append(Finding(path, f"root {wanted.mode(name):04o}", now, where))
     return found
 
 

@@ -6,19 +6,16 @@ import ipaddress
 import re
 from collections.abc import Iterable
 from itertools import takewhile
-from pathlib import Path
 
-from standfastctl.cluster import fields
+from standfastctl.cluster.inventory.check_programs import check_program
 from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.model import CONTROLLER, Collector, Handler, PostgresqlSink, Script
-from standfastctl.cluster.problems import did_you_mean, shown
+from standfastctl.cluster.problems import did_you_mean
 from standfastctl.cluster.settings import record_size
 from standfastctl.cluster.settings.values import FEED
 
 TOPIC_NAME = re.compile(r"[A-Za-z0-9._-]{1,249}")
 UNIT_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
-# systemd interprets some prefixes of a program's name: + means "run as root".
-PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
 RESERVED = ("alert", "base", "ensemble", "feed", "firewall", "guardian", "host", "identity",
             "kafka", "machine", "metrics", "monitoring", "operator", "packages", "postgresql",
             "probe", "root", "standfast", "topics", "zookeeper")  # fmt: skip
@@ -27,9 +24,6 @@ IDENTITIES = ("feed", "monitoring", "operator", "root")
 # Earlier releases allowed these, whose folders and steps on the hosts are Standfast's own.
 TAKEN_SINCE = ("ensemble", "firewall", "identity", "machine", "metrics", "packages", *IDENTITIES)
 RENAME = "; if it is deployed already, see docs/reference/compatibility.md#rename-a-consumer"
-LARGEST_FILE = 2**24  # bytes of a script's file: every check of a host reads it
-# What a consumer's folder already holds, or will.
-RENDERED = ("consumer.properties", "producer.properties", "collector.toml", "pgpass")
 
 
 def check_references(d: Draft) -> None:
@@ -45,7 +39,9 @@ def check_references(d: Draft) -> None:
         if isinstance(consumer, Collector):
             _collector(d, consumer, path)
         else:
-            _script(d, consumer, path)
+            check_topics(d, consumer.writes, f"{path}.writes")
+        if isinstance(consumer, Handler | Script):
+            check_program(d, consumer, path)
     _circles(d)
     _revoked(d)
 
@@ -184,59 +180,6 @@ def _letter_fits(d: Draft, topics: Iterable[str], letter: str) -> None:
             f"must be at least {least}, is {size}: the largest record that {' and '.join(topics)}"
             " take, with the reason beside it; or leave it out",
         )
-
-
-def _script(d: Draft, script: Script, path: str) -> None:
-    check_topics(d, script.writes, f"{path}.writes")
-    taken = dict.fromkeys((*RENDERED, f"consumer-{script.name}.service"), "Standfast")
-    if not PROGRAM.fullmatch(script.command[0]):
-        d.problem(
-            f"{path}.command[0]",
-            f"must be a program's name or path, such as python3, is {shown(script.command[0])}",
-        )
-    for index, file in enumerate(script.files):
-        place = f"{path}.files[{index}]"
-        if wrong := _no_text(d.root, file):
-            d.problem(place, f"{wrong}: {file}")
-        own = file.name
-        if own in taken:
-            d.problem(
-                place, f"the name {own} is taken by {taken[own]}: all files lie in one folder"
-            )
-        taken[own] = str(file)
-    if script.requirements is not None:
-        _requirements(d, f"{path}.requirements", script.requirements)
-
-
-def _no_text(root: Path, file: Path) -> str | None:
-    """Return why a file of the inventory cannot go to the machines, or None if it can."""
-    if not (root / file).is_file():
-        return "no such file in the repository"
-    if not (root / file).resolve().is_relative_to(root.resolve()):
-        return "a link that leads out of the repository"
-    try:
-        fields.read(root / file, LARGEST_FILE)
-    except UnicodeDecodeError:
-        return "must be UTF-8 text"
-    except OSError as error:
-        return f"cannot be read ({error.strerror})"
-    return None
-
-
-def _requirements(d: Draft, place: str, file: Path) -> None:
-    if wrong := _no_text(d.root, file):
-        d.problem(place, f"{wrong}: {file}")
-        return
-    joined = re.sub(r"\\\n", " ", fields.read(d.root / file, LARGEST_FILE))
-    for number, line in enumerate(joined.splitlines(), start=1):
-        wanted = line.partition(" #")[0].strip()
-        if wanted and not wanted.startswith(("#", "--")) and "--hash=sha256:" not in wanted:
-            package = re.split(r"[\s;=<>~!\[]", wanted, maxsplit=1)[0]
-            d.problem(
-                place,
-                f"{file}: {package} (entry on line {number}) has no --hash=sha256:…;"
-                " make the file with pip-compile --generate-hashes",
-            )
 
 
 def _revoked(d: Draft) -> None:

@@ -66,7 +66,7 @@ def asked(
     return {
         "units": [s.unit for s in sets if s.unit],
         "properties": sorted(UNIT.union(*(unitfile.properties(text) for text in texts))),
-        "sets": {s.service: sorted(s.secrets) for s in sets},
+        "sets": {s.service: sorted(n for n in s.secrets if "/" not in n) for s in sets},
         "links": sorted({*links, WALL}),
         "folders": sorted({*owners, LOST}),
         "disks": folders if disks else [],

@@ -8,11 +8,10 @@ from datetime import UTC, datetime
 from difflib import unified_diff
 from typing import Any
 
-from standfastctl.cluster.files.changes import SECRET
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.look_at import WALL
-from standfastctl.cluster.observed.seen import BARE, Snapshot, texts
+from standfastctl.cluster.observed.seen import BARE, Snapshot
 from standfastctl.cluster.plan import (
     consent,
     last_stand,
@@ -27,11 +26,11 @@ from standfastctl.cluster.plan import (
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.refused import Refusal, refusals
-from standfastctl.cluster.plan.steps import Change, Step, sentence, steps
+from standfastctl.cluster.plan.steps import Change, Step, as_staged, sentence, steps
 from standfastctl.cluster.renewal.certificates import authorities, due
 from standfastctl.cluster.renewal.folder import exists
 from standfastctl.cluster.renewal.membership import mismatches, revoking_nobody
-from standfastctl.cluster.roll.due import not_staged
+from standfastctl.cluster.roll.due import compared, not_staged
 from standfastctl.cluster.roll.without import held_back
 from standfastctl.cluster.security.identities import Identity, of_machine
 from standfastctl.cluster.settings import values as settings
@@ -104,7 +103,9 @@ def plan(
         for name, what in removed(cluster, seen.machines)
         if (of := seen.topics.topics.get(name)) and what in of.own
     ]
-    topics, surplus = left_alone.surplus([*topics, *unset], allowed)
+    rolled = steps(cluster, sets, seen)
+    stopped = {step.service for step in rolled if step.kind == "stop"}
+    topics, surplus = left_alone.surplus([*topics, *unset], allowed, stopped)
     removes = {left_alone.SURPLUS + c["topic"] for c in topics if c["kind"] == "surplus"}
     risky = consent.needed(cluster, sets, seen.machines, topics)
     others = (*mismatches(cluster, every.machines), *revoking_nobody(cluster, seen.machines))
@@ -116,7 +117,6 @@ def plan(
         *racks.refusals(cluster, seen.machines, topics),
         *metadata_version.refusals(cluster, sets, seen.machines, seen.registry.features),
     ) or tuple(one for one in risky if one.allow not in allowed)  # as a deploy: consent comes last
-    rolled = steps(cluster, sets, seen)
     return Plan(
         install=tuple(bare),
         files=tuple(_files(sets, every, bare)),
@@ -140,7 +140,7 @@ def plan(
             ),
             *surplus,
             *untested.notes(sets, seen.registry),
-            *left_alone.notes(cluster, seen),
+            *left_alone.notes(cluster, seen, stopped),
             *_upgrade(seen, rolled),
             *metadata_version.stands(cluster, seen),
             *_waiting(cluster, seen, rolled),
@@ -156,17 +156,15 @@ def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
         if host in bare:
             continue
         here = seen.machines[host].set_of(service)
-        there = here.files.get(here.staged or "", {})
-        old = texts(here, here.staged)
-        for name in sorted(old.keys() | wanted.files.keys()):
-            if name in wanted.secrets or (name in there and there[name].text is None):
-                # Only a secret's digest is known.
-                same = old.get(name) == wanted.digests.get(name)
-                lines = [] if same else [SECRET]
+        both = replace(here, files={**here.files, "new": as_staged(wanted)})
+        old, new, unshown = compared(wanted, both, here.staged, "new")
+        for name in sorted(new.keys() | unshown.keys()):
+            if name in unshown:
+                lines = [unshown[name]]
             elif (service, name) == ("topics", LIST):  # its tables are too alike for a line diff
-                lines = [] if old.get(name) == wanted.files.get(name) else [LISTED]
+                lines = [] if old.get(name) == new[name] else [LISTED]
             else:
-                before, now = old.get(name, ""), wanted.files.get(name, "")
+                before, now = old.get(name, ""), new[name]
                 diff = unified_diff(before.splitlines(), now.splitlines(), n=CONTEXT, lineterm="")
                 lines = list(diff)[2:]  # without the two that name the files
             if lines:

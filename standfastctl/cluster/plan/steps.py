@@ -10,13 +10,13 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from standfastctl.cluster.files.changes import SECRET, changes, line_changes
+from standfastctl.cluster.files.changes import changes, line_changes
 from standfastctl.cluster.files.difference import SERVER, properties, takes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import CONTROLLER, Cluster, Host, Metadata, Witness
-from standfastctl.cluster.observed.seen import FileSeen, MachineSeen, SetSeen, Snapshot, texts
+from standfastctl.cluster.observed.seen import FileSeen, MachineSeen, SetSeen, Snapshot
 from standfastctl.cluster.plan.fold import Told, folded
-from standfastctl.cluster.roll.due import Due, Kind, due, not_staged
+from standfastctl.cluster.roll.due import Due, Kind, compared, due, not_staged, position
 from standfastctl.cluster.settings import values as settings
 from standfastctl.cluster.settings.catalogue import names
 
@@ -27,7 +27,7 @@ KINDS = {
     "consumer.properties": "consumer",
     "producer.properties": "producer",
 }
-RANK = {"restart": 0, "apply": 1, "confirm": 2}
+RANK = {"restart": 0, "apply": 1, "confirm": 2, "stop": 3}
 
 
 @dataclass(frozen=True)
@@ -66,26 +66,33 @@ def steps(cluster: Cluster, sets: Mapping[str, Sequence[FileSet]], seen: Snapsho
     staged = {name: after(machine, sets[name]) for name, machine in seen.machines.items()}
     found = []
     for (host, service), step in due(cluster, sets, replace(seen, machines=staged)).items():
-        wanted = next(s for s in sets[host] if s.service == service)
-        said = _changes(cluster, host, wanted, staged[host].sets[service], step)
-        there = (host, service) not in missing
+        if step.kind == "stop":
+            said, there = tuple(map(Change, step.why)), (host, "probe") not in missing
+        else:
+            wanted = next(s for s in sets[host] if s.service == service)
+            said = _changes(cluster, host, wanted, staged[host].set_of(service), step)
+            there = (host, service) not in missing
         found.append(Step((host,), service, step.unit, step.kind, step.down, there, said))
-    found.sort(key=lambda s: (not s.down, RANK[s.kind], cluster.services.index(s.service)))
+    found.sort(key=lambda s: (not s.down, RANK[s.kind], position(cluster, s.service)))
     return folded(found)
 
 
 def after(machine: MachineSeen, sets: Sequence[FileSet]) -> MachineSeen:
     """The machine as it would be once every one of its sets is staged."""
     staged = {}
-    for wanted in sets:
+    for wanted in (one for one in sets if not one.unread):
         here = machine.set_of(wanted.service)
-        files = {
-            name: FileSeen(digest, 0, "", None if name in wanted.secrets else wanted.files[name])
-            for name, digest in wanted.digests.items()
-        }
-        there = {**here.files, wanted.fingerprint: files}
+        there = {**here.files, wanted.fingerprint: as_staged(wanted)}
         staged[wanted.service] = replace(here, staged=wanted.fingerprint, files=there)
     return replace(machine, sets={**machine.sets, **staged})
+
+
+def as_staged(wanted: FileSet) -> dict[str, FileSeen]:
+    """A set's files as a look would show them once it is staged."""
+    return {
+        name: FileSeen(digest, 0, "", None if name in wanted.secrets else wanted.files.get(name))
+        for name, digest in wanted.digests.items()
+    }
 
 
 def _changes(
@@ -93,13 +100,11 @@ def _changes(
 ) -> tuple[Change, ...]:
     if step.runs == step.fingerprint or step.runs not in here.files:
         return tuple(Change(sentence) for sentence in step.why)
-    old, new = texts(here, step.runs), texts(here, step.fingerprint)
+    old, new, unshown = compared(wanted, here, step.runs, step.fingerprint)
     reasons = _reasons(cluster, host, wanted.service)
-    found: list[Change] = []
+    found = [Change(f"{name}: {how}", file=name) for name, how in unshown.items()]
     for name in sorted(old.keys() | new.keys(), key=lambda n: ("-classes" in n, n)):
-        if name in wanted.secrets and name in old:
-            found += [Change(f"{name}: {SECRET}", file=name)] if old[name] != new[name] else []
-        elif name in KINDS and name in old and name in new:
+        if name in KINDS and name in old and name in new:
             found += _settings(cluster.metadata, name, old[name], new[name], reasons.get(name, {}))
         elif name not in old or name not in new or line_changes(old[name], new[name]):
             both = [{name: text[name]} if name in text else {} for text in (old, new)]

@@ -26,7 +26,7 @@ def provisioned(seen: MachineSeen, sets: Iterable[FileSet]) -> bool:
     for wanted in sets:
         here = seen.set_of(wanted.service)
         up = not wanted.unit or seen.runs(wanted.unit)
-        if not (is_staged(wanted, here) and here.good and up):
+        if not (wanted.unread or (is_staged(wanted, here) and here.good and up)):
             return False
     return True
 
@@ -62,7 +62,7 @@ def unaware(
         for name, machine in seen.machines.items()
         if modes.of(cluster).static and name not in names
         for wanted in sets.get(name, ())
-        if wanted.unit not in (None, cluster.quorum.unit)
+        if wanted.unit not in (None, cluster.quorum.unit) and not wanted.unread
         if any(_lacks(address, wanted, machine) for address in moved)
     ]
 
@@ -167,7 +167,9 @@ def unsettled(cluster: Cluster, names: Collection[str], seen: Snapshot) -> str:
     if found:
         return str(found[0])
     for name in names:
-        if down := [u for u in cluster.units(name).values() if not seen.machines[name].runs(u)]:
+        # A user's program may be broken, or lack its secret here. The last check reports it.
+        ours = [unit for of, unit in cluster.units(name).items() if of not in cluster.programs]
+        if down := [unit for unit in ours if not seen.machines[name].runs(unit)]:
             return f"{down[0]} is not running on {name}"
     single = health.partitions(seen.topics, lambda _, p: len(p.isr) < min(2, len(p.replicas)))
     stand = last_stand(seen)

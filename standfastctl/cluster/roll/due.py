@@ -7,14 +7,15 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from standfastctl.cluster.files import difference
-from standfastctl.cluster.files.changes import SECRET, changes
+from standfastctl.cluster.files.changes import changes, digest_changes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.servers import leading
 from standfastctl.cluster.migration import mute
 from standfastctl.cluster.model import Cluster, Witness
 from standfastctl.cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
+from standfastctl.cluster.roll import removed
 
-Kind = Literal["restart", "apply", "confirm", "reboot", "install"]
+Kind = Literal["restart", "apply", "confirm", "stop", "reboot", "install"]
 MACHINE, PACKAGES = "machine", "packages"  # the `service` of a step for a whole machine
 WHOLE = (MACHINE, PACKAGES)
 
@@ -24,8 +25,8 @@ class Due:
     """A step that makes one service's set live on one host.
 
     `kind` is "restart", "apply" (the running process takes the change) or "confirm" (the process
-    runs with the set, but has not been seen healthy with it). "reboot" and "install" are steps for
-    whole machines (cluster.maintenance).
+    runs with the set, but has not been seen healthy with it). "stop" ends a consumer that the
+    inventory no longer has. "reboot" and "install" are for whole machines (cluster.maintenance).
     """
 
     host: str
@@ -60,6 +61,12 @@ def due(
         for wanted in mine
         if wanted.unit and (step := _due(host, wanted, machine, seen))
     }
+    for host, machine in seen.machines.items():
+        # The probe's files list the consumers. So they tell whether the removal was deployed.
+        probes = (one for one in sets.get(host, ()) if one.service == "probe")
+        if any(is_staged(one, machine.set_of("probe")) for one in probes):
+            for name, unit in removed.units(cluster, host, machine).items():
+                found[host, name] = Due(host, name, unit, "stop", "", None, (removed.WHY,))
     for host in mute.hosts(cluster, seen):
         if step := found.get((host, "kafka")):
             found[host, "kafka"] = replace(step, why=(mute.WHY, *step.why))
@@ -75,7 +82,7 @@ def not_staged(
         for host, mine in sets.items()
         if (machine := seen.machines.get(host)) is not None
         for wanted in mine
-        if not is_staged(wanted, machine.set_of(wanted.service))
+        if not (wanted.unread or is_staged(wanted, machine.set_of(wanted.service)))
     }
 
 
@@ -110,7 +117,9 @@ def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Du
             settings = difference.corrections(new, new, there.settings, *known)
         why = ["it runs with a configuration that is no longer on the host"]
         if runs in here.files:
-            why = changes(_shown(wanted, old), _shown(wanted, new)) or _hidden(wanted)
+            before, now, unshown = compared(wanted, here, runs, here.staged)
+            why = [*changes(before, now), *(f"{name}: {how}" for name, how in unshown.items())]
+            why = why or ["comments only"]
     elif here.current != here.staged:
         why = ["it runs with the staged configuration, but its next start would use another"]
     elif settings:
@@ -141,16 +150,26 @@ def _correction(name: str, value: str | None, there: Mapping[str, str]) -> str:
     return f"{name}: {there.get(name, 'nothing')} -> {value} on the running broker"
 
 
-def _shown(wanted: FileSet, texts: Mapping[str, str]) -> dict[str, str]:
-    return {name: text for name, text in texts.items() if name not in wanted.secrets}
-
-
-def _hidden(wanted: FileSet) -> list[str]:
-    secrets = ", ".join(sorted(wanted.secrets))
-    return [f"{secrets}: {SECRET}"] if secrets else ["comments only"]
+def compared(
+    wanted: FileSet, here: SetSeen, old: str | None, new: str | None
+) -> tuple[dict[str, str], dict[str, str], dict[str, str]]:
+    """Return two sets' texts that may be shown, and what changed in their other files. That of a
+    file that is gone is not shown: it may have held a password, which is a secret now.
+    """
+    before, now = (here.files.get(fingerprint or "", {}) for fingerprint in (old, new))
+    readable = [{n: f.text for n, f in of.items() if f.text is not None} for of in (before, now)]
+    shown = readable[1].keys() - (before.keys() - readable[0].keys()) - wanted.secrets
+    first, second = ({n: text for n, text in of.items() if n in shown} for of in readable)
+    rest = [{n: f.digest for n, f in of.items() if n not in shown} for of in (before, now)]
+    return first, second, digest_changes(rest[0], rest[1], wanted.secrets)
 
 
 # --- the order ---
+
+
+def position(cluster: Cluster, service: str) -> int:
+    """A service's place in a roll. A removed consumer comes last: no probe watches it by then."""
+    return [*cluster.services, service].index(service)
 
 
 def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | None:
@@ -173,7 +192,7 @@ def following(cluster: Cluster, left: Iterable[Due], seen: Snapshot) -> Due | No
         return (
             not step.down,
             not (step.service == "kafka" and step.host in ill),
-            cluster.services.index(step.service),
+            position(cluster, step.service),
             last,
             step.service in voters and not isinstance(host, Witness),
             machines.index(step.host),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,8 @@ from typing import Any
 from standfast.textfile import sync_folder
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import SETS
-from standfastctl.cluster.model import Cluster, Script
+from standfastctl.cluster.inventory.program_files import files_of
+from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.words import listed
@@ -51,8 +53,10 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
             key = key_of(recipient) if recipient else ""
             backup, silent = taken(cluster)
             keys = authority_files(cluster) if recipient else {}
+            secrets = _read(_secrets(cluster)) if recipient else {}
             # An archive has no absolute names, which files outside the project have.
-            files = {path.lstrip("/"): of for path, of in {**backup.files, **keys}.items()}
+            every = {**backup.files, **keys, **secrets}
+            files = {path.lstrip("/"): of for path, of in every.items()}
             backup = replace(backup, files=files)
             content = archive.pack(backup)
             if archive.unpack(content, str(file)) != backup:
@@ -66,7 +70,7 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
             raise
     console.print(f"{file}  {show_size(len(content))}", markup=False)
     console.print(f"  {STORES[cluster.metadata].summary(backup.tree)}")
-    console.print(f"  the inventory: {listed(backup.files)}", markup=False)
+    console.print(f"  the inventory: {listed(_named(cluster, backup.files))}", markup=False)
     console.print(f"  the configurations in use on {listed(backup.sets)}")
     for name, why in silent.items():
         console.print(f"  not those of {name}: {why}", style="yellow", markup=False)
@@ -77,6 +81,8 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
         )
     elif cluster.security:
         console.print("  not the authority folder: keep a copy of it; --recipient includes it")
+    if _secrets(cluster) and not recipient:
+        console.print("  not the consumers' secrets: keep a copy; --recipient includes them")
     if recipient:
         whose = recipient if key == recipient else f"{recipient}, key {key}"
         console.print(f"It was verified, then encrypted for {whose}", soft_wrap=True)
@@ -106,12 +112,25 @@ def taken(cluster: Cluster) -> tuple[Backup, dict[str, str]]:
 def files(cluster: Cluster) -> dict[str, bytes]:
     """Read the inventory and the files that it names, except the archives. Raises OSError."""
     paths: list[Any] = [cluster.path, cluster.ssh.config, cluster.ssh.known_hosts]
-    paths += [*cluster.secrets, *(monitor.alertmanager for monitor in cluster.monitors.values())]
+    paths += [getattr(sink, "password_file", None) for sink in cluster.sinks.values()]
+    paths += cluster.password_files.values()
+    paths += [monitor.alertmanager for monitor in cluster.monitors.values()]
     paths += [getattr(sink, "authority", None) for sink in cluster.sinks.values()]
-    for script in cluster.consumers.values():
-        if isinstance(script, Script):
-            paths += [PROJECT / path for path in (*script.files, script.requirements) if path]
+    for own in cluster.programs.values():
+        paths += [file.path for file in files_of(own, PROJECT).values()]
+        paths += [PROJECT / own.requirements] if own.requirements else []
     return _read(paths)
+
+
+def _secrets(cluster: Cluster) -> list[Path]:
+    """The files of the consumers' `secrets`; only an encrypted backup holds them."""
+    return [path for own in cluster.programs.values() for path in own.secrets.values()]
+
+
+def _named(cluster: Cluster, paths: Iterable[str]) -> list[str]:
+    """Return a backup's `paths`, with a program's folder in place of its files."""
+    folders = [f"{entry}/" for own in cluster.programs.values() for entry in own.files]
+    return list(dict.fromkeys(next(filter(path.startswith, folders), path) for path in paths))
 
 
 def authority_files(cluster: Cluster) -> dict[str, bytes]:

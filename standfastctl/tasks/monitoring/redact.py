@@ -10,13 +10,13 @@ from itertools import chain
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
+from standfastctl.cluster.files.program import GONE, SHORTEST, secret_texts
+from standfastctl.cluster.inventory.program_files import LARGEST_TEXT, files_of
 from standfastctl.cluster.model import Alert, Cluster, Script
 from standfastctl.connect import authority
 from standfastctl.paths import PROJECT
 from standfastctl.tasks.identity.handout import PASSWORD
 
-GONE = "[removed]"
-SHORTEST = 8  # an argument or a VALUE of this many characters counts as a secret everywhere
 NAMED = (
     r"(?:password|passwd|passphrase|(?<!by)pass|pwd?|secret|token|credentials?"
     r"|(?:api|access|secret|private|routing|service)[_.-]?key|jaas\.config)"
@@ -52,6 +52,7 @@ def known(cluster: Cluster) -> set[str]:
     """The secrets of the inventory and its files. Raises OSError where one cannot be read."""
     found = {login[-1] for sink in cluster.sinks.values() for login in sink.logins()}
     found |= {*cluster.passwords().values(), *of_alert(cluster.alert)}
+    found.update(*map(secret_texts, cluster.programs.values()))
     if cluster.security:
         found.add(authority.passphrase(cluster.security))
         stores = cluster.security.authority.glob(f"*/{PASSWORD}")
@@ -69,8 +70,9 @@ def known(cluster: Cluster) -> set[str]:
 def _files(cluster: Cluster) -> list[str]:
     """The texts in which a user writes secrets: a script may log one without its name."""
     paths = [cluster.path, *(monitor.alertmanager for monitor in cluster.monitors.values())]
-    for script in (one for one in cluster.consumers.values() if isinstance(one, Script)):
-        paths += [PROJECT / file for file in script.files]
+    for program in cluster.programs.values():
+        files = files_of(program, PROJECT).values()
+        paths += [file.path for file in files if file.size <= LARGEST_TEXT]
     return [path.read_text("utf-8", "replace") for path in paths if path and path.is_file()]
 
 

@@ -15,6 +15,7 @@ not set is null):
      "restarts": [ROW],                                    only a restart makes it live
      "applied":  [ROW],                                    the roll applies it to what runs
      "links":    [ROW],                                    comments alone: no process is touched
+     "stops":    [ROW],                                    consumers that the roll removes
      "refused": [{"hosts", "what", "old", "new", "why", "instead", "allow"}],
      "notes":   ["broker 9 …"],                            left alone, but worth to know
      "unasked": {"kafka3": "why it could not be asked"}}
@@ -58,6 +59,7 @@ KINDS = {  # of steps, each with its title
     "restarts": "Needs a restart: the roll restarts one process at a time",
     "applied": "Needs no restart: the roll applies it to the running process",
     "links": "Only comments change: the roll touches no process",
+    "stops": "Removed: the roll stops it, and deletes its files, its key and its ACLs",
 }
 NOTHING = "nothing to do: every host runs what the inventory specifies"
 
@@ -68,7 +70,7 @@ def main(as_json: bool) -> int:
         with ending("plan"):
             cluster = connect.begin("plan for", may_be_new=True)
             try_clients.check(cluster)
-            sets = rendered(cluster, producers=True)
+            sets = rendered(cluster, producers=True, partly=False)
             seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
     except SystemExit as end:  # the error is printed; 2 would mean that there is something to do
         return INTERRUPTED if end.code == INTERRUPTED else 1
@@ -112,7 +114,7 @@ def kinds(steps: Iterable[Step]) -> dict[str, list[Step]]:
     found: dict[str, list[Step]] = {kind: [] for kind in KINDS}
     for step in steps:
         kind = "applied" if step.changes else "links"
-        found["restarts" if step.kind == "restart" else kind].append(step)
+        found[{"restart": "restarts", "stop": "stops"}.get(step.kind, kind)].append(step)
     return found
 
 

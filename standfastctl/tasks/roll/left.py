@@ -14,6 +14,7 @@ from typing import Any
 
 SETS, ARCHIVES, RUN = Path("/etc/standfast"), Path("/opt/standfast"), Path("/run/standfast")
 LINKS = ("staged", "current", "good")
+LONGEST = 2**20  # bytes; a larger file is a user's own, and names no archive
 FINGERPRINT = re.compile(r"[0-9a-f]{16}")
 
 
@@ -41,6 +42,7 @@ def look() -> dict[str, Any]:
                     {
                         name
                         for file in path.iterdir()
+                        if file.is_file() and file.stat().st_size < LONGEST
                         for name in re.findall(
                             rf"{ARCHIVES}/[\w.-]+/[\w.-]+", file.read_text(errors="replace")
                         )

@@ -2,6 +2,8 @@
 
 Each turn of the loop checks the cluster and takes the first step that is due (step.py). All state
 is on the hosts, so an interrupted roll resumes where it stopped. Any doubt stops the roll.
+
+Over 300 lines: it is the one loop of rolls, reboots and patches, with every way in which it ends.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ from standfastctl.tasks.lock import Held, Lock
 from standfastctl.tasks.roll.finalize import finalize
 from standfastctl.tasks.roll.journal import Journal, durations
 from standfastctl.tasks.roll.prune import old
+from standfastctl.tasks.roll.retire import retire
 from standfastctl.tasks.roll.screen import View, names, names_of, since
 from standfastctl.tasks.roll.step import EVERY, SERVERS, Stepper, Stopped
 from standfastctl.tasks.roll.stuck import note_stuck
@@ -62,7 +65,12 @@ def _chosen(cluster: Cluster, only: str) -> Callable[[Due], bool]:
         own = [name for name in cluster.services if name not in cluster.consumers]
         known = ", ".join([*cluster.present, *own, "consumers"])
         connect.die(f"roll: --only {unknown[0]}: no such host or service; there are {known}", 2)
-    return lambda s: (not hosts or s.host in hosts) and (not services or s.service in services)
+
+    def chosen(step: Due) -> bool:
+        named = step.service in services or (step.kind == "stop" and "consumers" in words)
+        return (not hosts or step.host in hosts) and (not services or named)
+
+    return chosen
 
 
 class Roll:
@@ -229,7 +237,7 @@ class Roll:
             ):
                 raise Stopped(f"{step.name} changed again after it was applied: who changes it?")
             self.view.at(step, "checking the cluster", seconds, [s for s in steps if s != step])
-            findings = gates.before(self.cluster, seen, step)
+            findings = [] if step.kind == "stop" else gates.before(self.cluster, seen, step)
             if not findings:
                 self.count = len(steps)
                 return step
@@ -256,7 +264,10 @@ class Roll:
         except Held as error:
             raise Stopped(str(error)) from None
         done = len(self.done)
-        self.stepper.take(step, f"{done + 1} of {done + self.count}")
+        if step.kind == "stop":
+            retire(self.stepper, step, self.last)
+        else:
+            self.stepper.take(step, f"{done + 1} of {done + self.count}")
         self.done.append(step)
 
     @contextmanager

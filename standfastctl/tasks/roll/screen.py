@@ -23,6 +23,7 @@ WORDS = {
     "restart": "restart",
     "apply": "without a restart",
     "confirm": "check its health",
+    "stop": "stop and remove",
     "reboot": "reboot",
     "install": "install",
 }

@@ -1,6 +1,8 @@
 """One step of a roll: a process is given its new set, and watched until it is well again.
 
 A process that does not recover gets back the set that it was last healthy with.
+
+Over 300 lines: the wait and the rollback share all that a step knows.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from typing import NoReturn
 
 from standfast import clients
 from standfastctl import connect
+from standfastctl.cluster.files.program import STEADY, without_secrets
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.migration import mute
@@ -169,6 +172,8 @@ class Stepper:
         asked = began = time.monotonic()
         self.view.at(step, "waiting until it is healthy", self.wait)
         wanted = IN_A_ROW.get(step.service, CONSUMER_IN_A_ROW)
+        if self.untried(step):
+            wanted, began = STEADY, began + STEADY * EVERY
         row, restarts, answered = 0, "", began
         fewest: int | None = None  # a process that is not restarted now may have crashed long ago
         first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
@@ -226,6 +231,14 @@ class Stepper:
                 parts = around
             time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
 
+    def untried(self, step: Due) -> bool:
+        """Whether a user's program gets a version that no host has run in this roll. systemd calls
+        it active at once, and it may crash only when it has loaded.
+        """
+        new = step.kind != "apply" and step.fingerprint != step.good
+        rolled = {service for _, service in self.history.done}
+        return new and step.service in self.cluster.programs.keys() - rolled
+
     def rejoined(self, step: Due, stopping: bool = False) -> bool:
         """Wait until a restarted broker seems to be back, for as long as `listens` and one look."""
         return rejoined(self.cluster, step.host, min(self.wait, (KNOCKS + 1) * EVERY), stopping)
@@ -260,6 +273,7 @@ class Stepper:
             ).strip()
         except OSError:
             return []
+        line = line and without_secrets(line, self.cluster.consumers.get(step.service))
         where = f"journalctl -u {step.unit} on {step.host}"
         return [Finding(step.unit, "no error in its log", line[:300], where)] if line else []
 

@@ -176,9 +176,9 @@ def describe_client_quotas() -> Request:
 
 
 def alter_client_quotas(quotas: Iterable[tuple[str, str, float]]) -> Request:
-    """Set each (user, key, value)."""
+    """Set each (user, key, value); the value 0 removes it."""
     entries = _array(
-        _array([_text("user") + _text(user)]) + _array([_text(key) + pack(">d", value) + FALSE])
+        _array([_text("user") + _text(user)]) + _array([_text(key) + pack(">d?", value, not value)])
         for user, key, value in quotas
     )
     return Request(Api.ALTER_CLIENT_QUOTAS, 0, entries + FALSE)  # validate_only

@@ -43,7 +43,7 @@ def there(brokers: Sequence[str], seconds: float) -> list[Quota]:
 
 
 def give(brokers: Sequence[str], quotas: Iterable[Quota], seconds: float) -> None:
-    """Set the quotas, within `seconds`."""
+    """Set the quotas, within `seconds`. One of 0 is removed."""
     entries = [(one.principal.removeprefix(USER), one.what, one.most) for one in quotas]
     read = any_answer(brokers, requests.alter_client_quotas(entries), seconds)
     read.skip(4)

@@ -18,7 +18,6 @@ from standfastctl.cluster.settings.legal import wrong_value
 from standfastctl.cluster.settings.values import broker_settings
 from tests.unit.cluster.plan.plan_base import LAB, lab_with, running, seen, sets
 from tests.unit.inventory_base import loaded, problems
-from tests.unit.verify_base import machine
 
 LONG = replace(LAB, promise=replace(LAB.promise, retention_days=30))
 
@@ -88,15 +87,12 @@ def test_a_plan_tells_rights_in_words_and_shows_no_diff_of_the_list():
     assert [len(f.lines) for f in found.files if f.service == "topics"] == [1]
 
 
-def test_a_plan_names_the_topics_and_consumers_that_the_inventory_dropped():
-    snapshot = seen(kafka1=machine(consumer_units=("consumer-gone.service",)))
+def test_a_plan_names_the_topics_that_the_inventory_dropped():
+    snapshot = seen()
     there = dict.fromkeys(("trades", "dropped", "__consumer_offsets"), TopicSeen("", ()))
     snapshot = replace(snapshot, topics=TopicsSeen(there))
-    topic, consumer = (n for n in plan(LAB, lab_with()[1], snapshot, []).notes if "is not in" in n)
+    (topic,) = (n for n in plan(LAB, lab_with()[1], snapshot, []).notes if "is not in" in n)
     assert topic == "topic dropped is not in the inventory: it keeps its records and settings"
-    assert consumer.startswith(
-        "kafka1: consumer-gone.service is not in the inventory, and is left alone"
-    )
 
 
 def test_a_port_at_which_a_client_is_connected_is_not_closed():

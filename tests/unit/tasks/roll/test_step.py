@@ -186,3 +186,17 @@ def test_a_process_that_is_not_well_gets_back_its_set_and_the_new_one_is_never_g
     changes = [command for command in ran if "ln -sfn" in command]
     restart = commands.restart
     assert changes == [restart("kafka", "kafka.service", name) for name in ("new", "old")]
+
+
+def test_a_new_version_of_a_script_is_watched_longer_on_its_first_host(monkeypatch):
+    looks, well = [], captured.seen("healthy")
+    mark = well.machines["kafka1"].set_of("large-trades").running
+    step = Due("kafka1", "large-trades", "consumer-large-trades.service", "restart", mark, "old")
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: looks.append(1) or well)
+    stepper = Stepper(LAB, {}, 600.0, Journal(LAB), View({}))
+    stepper.settle(step)
+    assert len(looks) == golive.STEADY
+    stepper.history.done.add(("kafka2", "large-trades"))
+    stepper.settle(step)
+    assert len(looks) == golive.STEADY + golive.CONSUMER_IN_A_ROW
