@@ -24,9 +24,12 @@ def start() -> None:
             # A collector waits for its sink for ever, so the deploy would report success.
             try_sink(name=f"Test the sink of {wanted.service}", wanted=wanted, tool=roles.program())
     activate(name="Start the consumers", sets=sets, waits=roles.ready(sets), on_trial=not repairs())
-    for name, one in cluster().programs.items() if host.name == min(cluster().hosts) else ():
-        if isinstance(one, Handler) and one.requirements and (ours := overruled(one.requirements)):
-            logger.warning(f"{name} runs with the collector's {ours}, not as in {one.requirements}")
+    for name, one in cluster().programs.items():
+        if why := roles.rendered()[name].unread:
+            logger.warning(f"[{host.name}] {name} is left out until the next deploy: {why}")
+        lock = isinstance(one, Handler) and host.name == min(cluster().hosts) and one.requirements
+        if lock and (ours := overruled(lock)):
+            logger.warning(f"{name} runs with the collector's {ours}, not as {lock} says")
 
 
 @deploy("Watch the new consumers")

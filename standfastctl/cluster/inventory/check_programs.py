@@ -14,7 +14,6 @@ from standfastctl.cluster.inventory.draft import Draft
 from standfastctl.cluster.inventory.program_files import LARGEST_TEXT, ProgramFile, below, named
 from standfastctl.cluster.model import Handler, PostgresqlSink, Program, Script, SqliteSink
 from standfastctl.cluster.problems import did_you_mean, shown
-from standfastctl.cluster.settings.legal import whole
 from standfastctl.cluster.sizes import show_size
 
 Files = Mapping[str, ProgramFile]
@@ -34,7 +33,6 @@ OURS = re.compile(
     r"(STANDFAST|WATCHDOG)_.*|(PYTHON)?PATH|NOTIFY_SOCKET|JOURNAL_STREAM|(STATE|RUNTIME)_DIRECTORY"
 )
 LEAST_MEMORY = {Script: 16 * 10**6, Handler: 128 * 10**6}
-POLL, USUAL_POLL = "max.poll.interval.ms", 300_000
 
 
 def check_program(d: Draft, program: Handler | Script, path: str) -> None:
@@ -127,13 +125,11 @@ def _command(d: Draft, script: Script, files: Files | None, path: str) -> None:
     needed = first if "/" in first and not first.startswith("/") else ""
     if first in INTERPRETERS:
         needed = next(dropwhile(re.compile(INTERPRETERS[first]).fullmatch, rest), "")
-        # A shell also looks for its script on the PATH.
-        needed = needed if first == "python3" or needed.endswith(".sh") else ""
+        needed = needed if needed.endswith((".py", ".pyz", ".sh")) else ""
     elif first == "java" and "-jar" in rest[:-1]:
         needed = rest[rest.index("-jar") + 1]
     name = named(needed)
-    there = name in files or f"{name}/__main__.py" in files or name == "."
-    if not there and not needed.startswith(("-", "/", "..")):
+    if needed and name not in files and not needed.startswith(("-", "/", "..")):
         flat = Path(name).name
         hint = f"; a single file loses its folder: write {flat}, or name the folder in `files`"
         hint = hint if flat in files else did_you_mean(name, files) or "; add it there"
@@ -158,10 +154,6 @@ def _handler(d: Draft, handler: Handler, files: Files | None, path: str) -> None
     if isinstance(d.sinks.get(handler.sink), SqliteSink):
         why = "each host has its own file, so a record could take effect twice"
         d.problem(f"{path}.sink", f"{handler.sink} is SQLite: {why}; name a PostgreSQL, or no sink")
-    poll = (whole(handler.settings.get(POLL, "")) or USUAL_POLL) // 1000
-    if "timeout" in d.entries("consumers")[handler.name] and handler.timeout >= poll:
-        why = f"the group drops a member that does not poll for so long; raise settings.{POLL}"
-        d.problem(f"{path}.timeout", f"must be under {poll}, is {handler.timeout}: {why}")
 
 
 def _no_variable(program: Handler | Script, name: str) -> str:

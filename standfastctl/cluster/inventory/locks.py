@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from packaging.utils import canonicalize_name
-
 
 @dataclass(frozen=True)
 class Entry:
@@ -21,7 +19,7 @@ class Entry:
     def package(self) -> str:
         """The package's normalised name; "" for an option."""
         name = re.split(r"[\s=<>~!\[@]", self.wanted, maxsplit=1)[0]
-        return "" if self.wanted.startswith("--") else canonicalize_name(name)
+        return "" if self.wanted.startswith("--") else re.sub(r"[-_.]+", "-", name).lower()
 
     @property
     def version(self) -> str:

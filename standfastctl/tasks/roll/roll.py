@@ -237,8 +237,8 @@ class Roll:
             ):
                 raise Stopped(f"{step.name} changed again after it was applied: who changes it?")
             self.view.at(step, "checking the cluster", seconds, [s for s in steps if s != step])
-            findings = [] if step.kind == "stop" else gates.before(self.cluster, seen, step)
-            if not findings:
+            findings = gates.before(self.cluster, seen, step)
+            if not findings or step.kind == "stop":  # no record waits for a removed consumer
                 self.count = len(steps)
                 return step
             self.view.waits(str(findings[0]))

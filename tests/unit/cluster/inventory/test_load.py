@@ -82,11 +82,10 @@ def test_a_password_is_read_when_it_is_needed_and_missed_with_one_sentence(tmp_p
     assert sink.password() == "hunter2"
 
 
-def test_a_script_is_text_of_the_repository(tmp_path: Path) -> None:
+def test_a_script_is_a_file_of_the_repository(tmp_path: Path) -> None:
     (tmp_path / "bin.py").write_bytes(b"\xff")
     (tmp_path / "passwords.py").symlink_to("/etc/passwd")
     assert problems(tmp_path, "consumers: {mine: {files: [bin.py, passwords.py]}}") == [
-        "consumers.mine.files[0]: must be UTF-8 text: bin.py",
         "consumers.mine.files[1]: a link that leads out of the repository: passwords.py",
     ]
 

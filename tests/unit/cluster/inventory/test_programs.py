@@ -90,8 +90,6 @@ SINK = "sink: warehouse"
         ("", "handler: REMOVED", "handler: is missing; should be MODULE:FUNCTION"),
         ("handle = a", "sink: local", "sink: local is SQLite"),
         ("handle = a", "sink: none", "none is not one of `sinks`"),
-        ("handle = a", "timeout: 300", "timeout: must be under 300"),
-        ("handle = a", "timeout: 300, settings: {max.poll.interval.ms: 600000}", ""),
         ("handle = a", "env: {PYTHONHASHSEED: 0}", "has no effect on a handler"),
         ("handle = a", f"{SINK}, secrets: {{PGPASSWORD: a}}", "the collector's own connection"),
         ("handle = a", "secrets: {PGPASSWORD: a}", ""),

@@ -87,7 +87,7 @@ def test_what_kafka_takes_while_it_runs_is_no_restart() -> None:
     (step,) = planned(kafka=LIVE).steps
     assert (step.kind, step.hosts) == ("apply", HOSTS)
     assert step.changes[0].what == "num.io.threads: 8 (the default) -> 9"
-    assert kinds([step]) == {"restarts": [], "applied": [step], "links": []}
+    assert kinds([step]) == {"restarts": [], "applied": [step], "links": [], "stops": []}
 
 
 def test_of_a_restart_that_which_it_is_for_comes_first() -> None:
@@ -388,7 +388,7 @@ def test_a_secret_that_is_not_needed_any_more_is_not_shown_either() -> None:
     sets = {n: file_sets(cluster, v, ARTIFACTS) for n, v in cluster.voters.items()}
     found = plan(cluster, sets, seen(), [])
     (diff,) = [diff for diff in found.files if diff.file == "pgpass"]
-    assert diff.lines == ("another content (a secret: not shown)",)
+    assert diff.lines == ("removed",)
     assert "pgpass: removed" in [change.what for change in found.steps[0].changes]
 
 
@@ -456,7 +456,7 @@ def test_the_json_has_the_same_keys_whatever_is_to_be_done() -> None:
     nothing = as_object(cluster, planned())
     assert list(nothing) == [
         "cluster", "exit", "next", "install", "files", "mends", "topics", "restarts", "applied",
-        "links", "refused", "notes", "unasked",
+        "links", "stops", "refused", "notes", "unasked",
     ]  # fmt: skip
     much = as_object(cluster, planned(kafka=LIVE | RESTART, heap="97M"))
     assert list(much) == list(nothing)

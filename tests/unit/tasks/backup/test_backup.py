@@ -21,6 +21,7 @@ from standfastctl.tasks.backup import archive, backup, encrypt, tree
 from standfastctl.tasks.recovery import ensemble
 from tests import needs
 from tests.unit.inventory_base import loaded
+from tests.unit.programs_base import put
 
 TREE = {"/cluster/id": {"id": "xyz"}, "/brokers/topics/trades": {}, "/config": "a text"}
 
@@ -61,6 +62,20 @@ def test_a_backup_holds_the_tree_the_inventory_and_the_sets(
     assert "3 nodes, 1 topics" in said
     assert "not those of kafka3: kafka3: is away" in said
     assert "may contain passwords" in said
+
+
+def test_a_plain_backup_has_a_programs_folder_and_not_its_secrets(
+    cluster, tmp_path, monkeypatch, capsys
+):
+    for name in ("app/a.py", "app/deep/b.py", "key"):
+        put(tmp_path, name)
+    keys = "command: [python3, app/a.py], files: [app], secrets: {A: key, B: missing}"
+    of = loaded(tmp_path, f"consumers: {{mine: {{{keys}}}}}")
+    backup.make(of, str(tmp_path / "it.tar"), "")
+    found = archive.unpack((tmp_path / "it.tar").read_bytes(), "it.tar")
+    assert found.files.keys() == {"test.yml", "secret", "app/a.py", "app/deep/b.py"}
+    said = capsys.readouterr().out
+    assert "test.yml, secret and app/\n" in said and "not the consumers' secrets" in said
 
 
 def test_a_file_that_is_there_stays_as_it_is(cluster: Cluster, tmp_path: Path) -> None:

@@ -8,10 +8,17 @@ from pathlib import Path
 import pytest
 
 from standfastctl import connect
+from standfastctl.cluster.files import program
 from standfastctl.cluster.roll.commands import sh
 from standfastctl.tasks.monitoring import redact, support
 from tests.unit.inventory_base import PLAIN, loaded
 from tests.unit.verify_base import lab
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    for module in (redact, program):
+        monkeypatch.setattr(module, "PROJECT", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -77,7 +84,6 @@ def test_a_secret_in_a_scripts_file_goes_wherever_it_is_logged(tmp_path, monkeyp
         'DB_PASS=PLANTED1\nurl = "redis://:PLANTED2@host"\nAPI_KEY = "PLANTED 3"\n'
         'token = os.environ["TOKEN"]\nsecret = None\n'
     )
-    monkeypatch.setattr(redact, "PROJECT", tmp_path)
     text = "PLANTED1 PLANTED2, PLANTED 3: os.environ None password=PLANTED4"
     left = redact.redacted(text, redact.known(cluster)).replace(redact.GONE, "_")
     assert left == "_ _, _: os.environ None _=_"
