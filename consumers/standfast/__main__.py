@@ -25,6 +25,7 @@ SUBCOMMANDS = {
     "audit": "standfast.collector.audit.audit",
     "refill": "standfast.collector.audit.refill_command",
     "sink": "standfast.collector.collect.try_sink",
+    "try": "standfast.testing.command",
     "feed": "standfast.feed.command",
     "spool": "standfast.feed.spool_command",
     "relay": "standfast.relay.command",
@@ -52,7 +53,8 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help has details)
   feed        send records that must not be lost: CSV, JSON lines, or a generator
   spool       show the records waiting in a feed's spool, or send them
   relay       accept records over HTTP from local applications, and spool them
-  collect     store topics in a durable sink, without loss or duplicates
+  collect     store topics in a durable sink, or call a handler, once for each record
+  try         call a handler for each row of a file, without a cluster
   run         start a consumer's own program, with its variables
   tally       print what a sink holds, as JSON
   audit       compare a sink with the log, record by record

@@ -152,7 +152,7 @@ outgrown:
   by: probe
   do: "raise the [`size`](develop/applications.md#small-topics-kept-for-long), then `standfastctl deploy` and `standfastctl roll`"
 dead-letters:
-  means: records that the sink rejects went to the dead-letter topic, each with the reason
+  means: records that a sink or a handler rejects went to the dead-letter topic, each with the reason
   after: at once
   by: collector
   do: "`standfastctl audit` lists them; fix the cause, then run `standfastctl refill --dead-letters`"
@@ -162,10 +162,15 @@ sink-away-COLLECTOR:
   by: collector
   do: fix the database; the collector resumes by itself
 stuck-TOPIC:
-  means: a record can be neither stored nor dead-lettered; its partition is blocked, and the others continue
+  means: a handler fails or hangs on a record, or a record can be neither stored nor dead-lettered; its partition is blocked, and the others continue
   after: 10 s
   by: collector
-  do: fix the cause that the alarm names; the record is retried every 10 s
+  do: fix the cause that the alarm names; for a handler's bug, deploy and roll the [corrected version](develop/handlers.md#what-happens). The record is retried every 10 s
+unhandled-COLLECTOR:
+  means: a handler's group is past records that its sink has no note of; the consumer had no handler before, or the database was restored
+  after: at once
+  by: collector
+  do: "[decide whether it should get them](develop/handlers.md#change-a-consumer), and run `standfastctl refill --collector COLLECTOR`, with `--mark-handled` if not"
 moved-TOPIC:
   means: records were deleted before a collector read them, or a partition's log was truncated
   after: at once

@@ -134,8 +134,8 @@ consumers/standfast/collector/sinks/postgresql.py:
   tests: [../servers/test_postgresql]
   without:
     - why: What is committed is on the database's disk.
-      text: synchronous_commit=on
-      becomes: synchronous_commit=off
+      text: set_config('synchronous_commit', 'on', true)
+      becomes: set_config('synchronous_commit', 'off', true)
     - why: COPY writes no number into a column that would misread it.
       text: cursor.description or ()] != TYPES
       becomes: cursor.description or ()] == []

@@ -156,12 +156,38 @@ def test_tables_that_take_nothing_any_more_are_told_from_a_record_at_fault(
     assert not sink.takes(record(1))
 
 
-def test_a_stored_batch_is_on_the_disk_whatever_the_databases_default(database: Connect) -> None:
-    changed(database, "ALTER DATABASE test SET synchronous_commit = off")
-    sink = PostgresSink(database, "archive", "kafka1")
-    sink.open()
-    assert sink._execute("SHOW synchronous_commit", ()) == [("on",)]
+def trigger(body: str) -> str:
+    """A trigger on `records`, with {} for when it runs."""
+    return f"""CREATE FUNCTION checked() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN {body}; RETURN NEW; END $$;
+        CREATE CONSTRAINT TRIGGER checked AFTER INSERT ON records {{}}
+            FOR EACH ROW EXECUTE FUNCTION checked()"""
+
+
+@pytest.mark.parametrize(
+    ("site", "used"), [("off", "on"), ("remote_write", "on"), ("remote_apply", "remote_apply")]
+)
+def test_a_commit_waits_for_the_disk_or_for_more_whatever_the_databases_default(
+    sink: PostgresSink, database: Connect, site: str, used: str
+) -> None:
+    noted = "UPDATE records SET host = current_setting('synchronous_commit')"
+    changed(database, trigger(noted).format("INITIALLY DEFERRED"))
+    changed(database, f"ALTER DATABASE test SET synchronous_commit = {site}")
     sink.close()
+    sink.write([record(1)])
+    assert sink._execute("SELECT DISTINCT host FROM records", ()) == [(used,)]
+
+
+@pytest.mark.parametrize(
+    "refusal", ["RAISE 'too risky'", "RAISE 'too risky' USING ERRCODE = 'U0001'", "ASSERT false"]
+)
+def test_a_record_that_a_trigger_refuses_is_at_fault_and_the_sink_is_not(
+    sink: PostgresSink, database: Connect, refusal: str
+) -> None:
+    changed(database, trigger(f"IF NEW.value = 'bad' THEN {refusal}; END IF").format(""))
+    with pytest.raises(Refused, match=r"too risky|assertion failed"):
+        sink.write([*MANY, record(99, b"bad")])
+    assert sink.takes(record(99, b"bad"))
 
 
 MANY = [record(n, b"%d" % n, n) for n in range(1, postgresql.COPY_FROM + 1)]

@@ -122,7 +122,8 @@ def test_an_import_that_leads_back_up_is_not_allowed(importer: str, imported: st
 )
 def test_a_package_has_few_files_beside_its_folders_and_the_page_has_them_all(package: str) -> None:
     folder = ROOT / package
-    beside = sorted(path.name for path in set(folder.iterdir()) - ALIASES if path.is_file())
+    counted = set(folder.iterdir()) - ALIASES - {folder / "py.typed"}
+    beside = sorted(path.name for path in counted if path.is_file())
     assert len(beside) <= MOST, beside
     listed = [place for place in PLACES if place.is_relative_to(package) and place != Path(package)]
     inside = {path.parent.relative_to(ROOT) for path in folder.glob("*/**/[!_]*.py")}

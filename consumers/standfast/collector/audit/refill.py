@@ -17,7 +17,11 @@ from standfast.collector.collect.config import Config, reader
 from standfast.collector.collect.dead_letters import NotSent
 from standfast.collector.collect.keeping import Keeper
 from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.handler.function import report
+from standfast.collector.handler.guard import Guard
+from standfast.collector.handler.runner import Runner
 from standfast.collector.sinks.base import Refused, TooSlow, Unavailable
+from standfast.collector.sinks.handled import HandlerSink
 from standfast.common.servers.topic_log import ANSWER, Stretch
 from standfast.errors import Failure
 from standfast.ranges import Gather, Ranges
@@ -26,6 +30,7 @@ from standfast.records import Record, record_of, unfit
 if TYPE_CHECKING:
     from confluent_kafka import Consumer
 
+    from standfast.collector.handler.function import Handler
     from standfast.collector.sinks.base import Sink
     from standfast.collector.sinks.judging import Written
 
@@ -48,16 +53,22 @@ class Done:
     unfit: dict[str, Gather] = field(default_factory=dict)
 
 
-def refill(config: Config, wanted: Wanted, rate: float = 0.0, conflicts: bool = False) -> Done:
+def refill(
+    config: Config, wanted: Wanted, rate: float = 0.0, conflicts: bool = False,
+    handler: Handler | None = None,
+) -> Done:  # fmt: skip
     """Store the `wanted` records; return the counts. Raises Failure if Kafka or sink are away.
 
     With `conflicts`, a record whose offset holds another content is stored `beside` that.
     A rejected record becomes a dead letter, as in a collector: else it would stay missing.
+    A handler's sink needs its `handler`.
     """
     keeper = Keeper(config)
-    sink = keeper.sink
+    sink = keeper.sink or config.open_sink()
     write = partial(_keep_both, sink) if conflicts else sink.write
     into = Into(config, sink, rate, write, partial(_bury, keeper))
+    if isinstance(sink, HandlerSink):
+        into.through(handler, sink, conflicts=conflicts)
     with log_of(config) as consumer, closing(sink):
         for topic, partitions in wanted.items():
             its_id = topic_id(config.bootstrap, topic)
@@ -125,6 +136,16 @@ class Into:
         self.done, self._bury = Done(), bury
         self._config, self._sink, self._rate, self._write = config, sink, rate, write
         self._taken, self._began = 0, time.monotonic()
+        self._bring: Callable[[Sequence[Record]], Letters] = self._store
+
+    def through(
+        self, handler: Handler | None, sink: HandlerSink, again: bool = False,
+        conflicts: bool = False,
+    ) -> None:  # fmt: skip
+        """Take the records through the handler from now on. `again` is as for Runner's `run`."""
+        assert handler is not None
+        runner = Runner(handler, sink, Guard(self._config.handler_seconds).start())
+        self._bring = partial(self._handle, runner, again, conflicts)
 
     def take(self, batch: Sequence[Record]) -> None:
         """Store the batch, and note in `done` the records that are unfit. Raises Failure."""
@@ -135,7 +156,7 @@ class Into:
             else:
                 good.append(record)
         if good:
-            rejected += self._store(good)
+            rejected += self._bring(good)
         if rejected and self._bury:
             self._bury(rejected)
         for record, _ in rejected:
@@ -167,6 +188,32 @@ class Into:
                 self.done.seen += written.seen
                 break
         return []
+
+    def _handle(
+        self, runner: Runner, again: bool, conflicts: bool, batch: Sequence[Record]
+    ) -> Letters:
+        """Call the handler for what it has not had, and return what it rejects."""
+        rejected, attempt = Letters(), 0
+        while batch:
+            try:
+                outcome = runner.run(batch, again)
+                if conflicts and outcome.written.conflicts:
+                    self.done.stored += self._write(outcome.written.conflicts).new
+            except (Refused, Unavailable) as error:
+                _wait(attempt, "sink", error)
+                attempt += 1
+                continue
+            self.done.stored += outcome.written.new
+            self.done.seen += outcome.written.seen
+            rejected += outcome.rejected
+            batch, attempt = batch[outcome.done :], 0
+            if outcome.error is not None:
+                handler, at = runner.handler, batch[0]
+                report(handler.trace(outcome.error))
+                what = f"{handler.name} raised {handler.summary(outcome.error)}"
+                then = "next: fix it, deploy and roll, and run this again"
+                raise Failure(f"{at.topic}/{at.partition} offset {at.offset}", f"{what}; {then}")
+        return rejected
 
 
 def from_log(

@@ -4,6 +4,7 @@
     standfast refill collector.toml --dead-letters
 
 Each batch is one transaction, and records already in the sink are skipped: a second run resumes.
+If the collector has a handler, the records go through that.
 Prints {"stored", "seen", "gone": offsets no longer in the log, "unfit": rejected by the sink},
 and with --dead-letters "left": how many remain.
 """
@@ -12,11 +13,17 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager, redirect_stdout
 from pathlib import Path
 
 from standfast.collector.audit import revive
 from standfast.collector.audit.refill import Wanted, refill
-from standfast.collector.collect.config import Config, load
+from standfast.collector.collect.config import NO_SINK, Config, load
+from standfast.collector.collect.handling import load_handler
+from standfast.collector.handler.function import Handler
 from standfast.common.servers.leaders import require_agreement
 from standfast.errors import UserError
 from standfast.ranges import Ranges
@@ -36,22 +43,46 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--topic", default="", help="only this topic's dead letters")
     rate = "limit, in records per second (default: none)"
     parser.add_argument("--rate", type=float, default=0.0, help=rate)
+    marked = "note the records as handled without calling the handler: their effects exist already"
+    parser.add_argument("--mark-handled", action="store_true", help=marked)
 
 
 def run(args: argparse.Namespace) -> int:
     """Refill, and say what became of it."""
-    config = load(args.config)
+    config = load(args.config.absolute())
+    if not config.sink.kind:
+        raise UserError(config.name, NO_SINK)
     require_agreement(config.bootstrap, [*config.topics, config.dead_letter])
     told: dict[str, object] = {}
-    if args.dead_letters:
-        done = revive.revive(config, args.topic, args.rate)
-        told["left"] = sum(map(len, revive.letters(config, args.topic).values()))
-    else:
-        done = refill(config, read(args.offsets, config), args.rate, args.conflicts)
+    with _handler(config, args.config.parent, args.mark_handled) as handler:
+        if args.dead_letters:
+            done = revive.revive(config, args.topic, args.rate, handler)
+            told["left"] = sum(map(len, revive.letters(config, args.topic).values()))
+        else:
+            done = refill(config, read(args.offsets, config), args.rate, args.conflicts, handler)
     told["gone"] = {place: offsets.pairs() for place, offsets in done.gone.items()}
     told["unfit"] = {place: gather.ranges().pairs() for place, gather in done.unfit.items()}
     print(json.dumps({"stored": done.stored, "seen": done.seen, **told}))
     return 0
+
+
+@contextmanager
+def _handler(config: Config, folder: Path, marked: bool) -> Iterator[Handler | None]:
+    """Yield the handler, if any, in the folder and with the umask of its unit. What it or its
+    children print goes to stderr, since stdout is for the result.
+    """
+    if marked or not config.handler:
+        yield Handler(config.handler, lambda _record, _db: None) if config.handler else None
+        return
+    stdout, umask = os.dup(1), os.umask(0o027)
+    os.dup2(2, 1)
+    try:
+        with chdir(folder), redirect_stdout(sys.stderr):
+            yield load_handler(config)
+    finally:
+        os.umask(umask)
+        os.dup2(stdout, 1)
+        os.close(stdout)
 
 
 def read(text: str, config: Config) -> Wanted:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from standfast.collector.audit.refill import Done, Into, batches, from_log, log_of
 from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.sinks.handled import HandlerSink
 from standfast.common.servers.topic_log import ANSWER, Stretch, partitions
 from standfast.ranges import Ranges
 from standfast.records import Record, record_of, unburied
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from confluent_kafka import Consumer
 
     from standfast.collector.collect.config import Config
+    from standfast.collector.handler.function import Handler
 
 Place = tuple[str, str, int]  # topic id, topic, partition
 
@@ -39,14 +41,19 @@ def letters(config: Config, topic: str = "", least: int = 0) -> dict[Place, Rang
     return found
 
 
-def revive(config: Config, topic: str = "", rate: float = 0.0) -> Done:
+def revive(
+    config: Config, topic: str = "", rate: float = 0.0, handler: Handler | None = None
+) -> Done:
     """Bring the sink's dead letters back into it, those of one topic or of all, at most `rate`
     records a second (0: without a limit). Returns what was stored, and what could not be.
 
-    Raises Failure where the brokers or the sink do not answer.
+    A handler's sink needs its `handler`. Raises Failure where that fails, or the brokers or the
+    sink do not answer.
     """
     sink = config.open_sink()
     into = Into(config, sink, rate, sink.revive)
+    if isinstance(sink, HandlerSink):
+        into.through(handler, sink, again=True)
     with log_of(config) as consumer, closing(sink):
         ids: dict[str, str] = {}
         deleted: dict[Place, Ranges] = {}

@@ -1,4 +1,4 @@
-"""Store topics in a durable sink, without loss or duplicates.
+"""Store topics in a durable sink, without loss or duplicates, or call a handler for each record.
 
 Poll a batch; store it in one transaction; only then commit its offsets to Kafka. After a crash
 the batch is read again, and the sink skips the records that it already has.
@@ -18,11 +18,15 @@ from standfast.collector.collect import strangers
 from standfast.collector.collect.config import Config, load
 from standfast.collector.collect.dead_letters import NotSent
 from standfast.collector.collect.figures import Figures
+from standfast.collector.collect.handling import HandlerKeeper, load_handler
 from standfast.collector.collect.keeping import Keeper
 from standfast.collector.collect.positions import BACK, BEYOND, JUMP, Positions, moved
-from standfast.collector.collect.standstill import Standstill
+from standfast.collector.collect.standstill import Failed, Standstill
 from standfast.collector.collect.topic_ids import TopicIds
+from standfast.collector.collect.unhandled import Unhandled
+from standfast.collector.handler.guard import Guard
 from standfast.collector.sinks.base import Refused, TooSlow, Unavailable
+from standfast.collector.sinks.handled import HandlerSink
 from standfast.errors import Failure, UserError
 from standfast.records import LARGEST, Place, Record, record_of
 from standfast.supervision import (
@@ -42,6 +46,8 @@ if TYPE_CHECKING:
 
     from confluent_kafka import Consumer, KafkaError, Message, TopicPartition
 
+    from standfast.collector.handler.function import Handler
+
 PAUSE_FIRST, PAUSE_LONGEST = 0.5, 15.0  # seconds between attempts at a sink that is away
 SAY_AGAIN = 30.0
 AWAY_SECONDS = 60.0  # a sink that is away for so long is an alarm
@@ -60,6 +66,7 @@ def run(args: argparse.Namespace) -> int:
     config = load(args.config)
     if not config.state.is_dir():
         raise UserError(str(config.state), "is not a directory; the state is kept there")
+    handler = load_handler(config)
     stop, watchdog = Stop().install(), Watchdog()
     starts = Starts(config.state / "starts.json")
     crashes = starts.begin()
@@ -75,7 +82,7 @@ def run(args: argparse.Namespace) -> int:
     if not stop:
         gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
         strangers.watch(config.bootstrap, config.group, config.name)
-        Collector(config, stop, watchdog, starts).run()
+        Collector(config, stop, watchdog, starts, handler).run()
     if stop.failed:
         return 1
     starts.progress()  # stopped because it was asked to
@@ -101,10 +108,17 @@ def leave_for_other_topics(config: Config, stop: Stop, watchdog: Watchdog, secon
 class Collector:
     """One member of the group, its sink, and what lies between them."""
 
-    def __init__(self, config: Config, stop: Stop, watchdog: Watchdog, starts: Starts) -> None:
+    def __init__(
+        self, config: Config, stop: Stop, watchdog: Watchdog, starts: Starts,
+        handler: Handler | None = None,
+    ) -> None:  # fmt: skip
         self.config, self.stop, self.watchdog, self.starts = config, stop, watchdog, starts
         self.topics = config.topics + ([config.canary] if config.canary else [])
-        self.keeper = Keeper(config)
+        if handler is None:
+            self.keeper = Keeper(config)
+        else:
+            guard = Guard(config.handler_seconds, config.state / "hung.json").start()
+            self.keeper = HandlerKeeper(config, handler, guard)
         self.figures = Figures(config.name, config.canary)
         self.ids = TopicIds(config.bootstrap, self.topics)
         self.consumer: Consumer = clients.consumer(
@@ -116,7 +130,10 @@ class Collector:
             on_commit=self.committed,
         )
         self.positions = Positions(self.consumer)
-        self.still = Standstill(self.consumer, self.positions)
+        self.still = Standstill(self.consumer, self.positions, config.state / "stuck.json")
+        sink, self.unhandled = self.keeper.sink, None
+        if isinstance(sink, HandlerSink):
+            self.unhandled = Unhandled(sink, self.consumer, self.ids)
         self.held: list[Record] = []  # read, not kept yet; without a topic id until it is known
         self.moved: dict[str, str] = {}  # topics whose offsets did not go on where they were
         self.away_since = 0.0  # since when the sink is away (monotonic); 0: it is there
@@ -130,37 +147,48 @@ class Collector:
             self.topics, on_assign=self.assigned, on_revoke=self.revoked, on_lost=self.lost
         )
         while not self.stop:
-            self.take(self.consumer.consume(config.batch_records, config.batch_seconds))
+            # While a handler works through a batch, the poll only keeps this member in its group.
+            wanted = (1, 0.0) if self.held else (config.batch_records, config.batch_seconds)
+            self.take(self.consumer.consume(*wanted))
             self.watchdog.ready()
             self.store()
             self.begin_anew()
             self.positions.commit()
             self.still.try_again()
+            if self.unhandled and not self.stop:
+                self.watchdog.progress(self.status)
+                self.unhandled.look()
             if time.monotonic() - self.began > HEALTHY_SECONDS:
                 self.starts.progress()
             self.watchdog.progress(self.status)
         notify("STOPPING=1")
         self.positions.commit(wait=True)
         self.consumer.close()
-        self.keeper.sink.close()
+        self.keeper.close()
         say(f"stopped: {self.status()}")
 
     def store(self) -> None:
-        """Store the held records: in one transaction if the sink takes it, else in smaller ones."""
+        """Store the held records: in one transaction if the sink takes it, else in smaller ones.
+        A handler may leave some for the next turn.
+        """
         size, pause = len(self.held), PAUSE_FIRST
         while self.held:
             part = self.held[:size]
             try:
                 self.identify()
                 part = self.held[:size]
-                self.keeper.keep(part)
+                kept = self.keeper.keep(part)
+            except Failed as failure:
+                self.held = [r for r in self.held if r.place != failure.record.place]
+                self.still.failed(failure)
+                break
             except (Refused, NotSent, Unavailable) as reason:
                 self.watchdog.progress(self.status)
                 if self.stop:
                     say(f"stopped with {len(self.held)} records read and not stored: {reason}")
                     self.held = []
                 elif isinstance(reason, NotSent):
-                    self.leave(reason, part)
+                    self.leave(reason, part[: reason.reached])
                 elif isinstance(reason, Refused) and len(part) > 1:
                     size = len(part) // 2  # one of its records is at fault: which?
                 else:
@@ -169,6 +197,9 @@ class Collector:
                     self.wait(str(reason), pause)
                     pause = min(PAUSE_LONGEST, pause * 2)
                 continue
+            if part and not kept:
+                return
+            asked, part = len(part), part[:kept]
             self.positions.stored(part)
             self.figures.stored(part)
             self.held = self.held[len(part) :]
@@ -177,6 +208,8 @@ class Collector:
             size, pause = size * 2, PAUSE_FIRST
             self.resume("going on: the records are stored again")
             self.still.kept(part)
+            if kept < asked:
+                break
         self.resume("going on with other partitions")
 
     # --- what is read ---
@@ -294,7 +327,10 @@ class Collector:
     def assigned(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
         """Take over the partitions that the group assigned to this member."""
         # Ask for the committed offsets before assign() does, so a late commit is no step back.
-        self.positions.begin(partitions)
+        committed = self.positions.begin(partitions)
+        if self.unhandled:
+            self.unhandled.begin(committed)
+        self.still.assigned(partitions)
         consumer.assign(partitions)
         # The library keeps a partition paused, even if another member owned it meanwhile.
         flow = consumer.pause if self.away_since else consumer.resume

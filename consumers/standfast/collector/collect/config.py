@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast import clients, textfile
+from standfast.collector.sinks.handled import SECONDS, HandlerSink
 from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.collector.sinks.sqlite import SqliteSink
 from standfast.errors import UserError
@@ -18,13 +19,15 @@ if TYPE_CHECKING:
     from standfast.collector.sinks.base import Sink
 
 REQUIRED = ("name", "group", "instance", "topics", "dead_letter", "bootstrap")  # none may be empty
+NO_SINK = "has no sink, so nothing records which records its handler has had"
 
 
 @dataclass(slots=True)
 class SinkConfig:
     """Where records are kept. `kind` is "sqlite", which has a `path`, or "postgresql", which has
-    all else. `passfile` is libpq's file of passwords, `sslmode` is libpq's too, and
-    `sslrootcert` has the certificates that the server's is verified with.
+    all else; a handler may have none, which is "". `passfile` is libpq's file of passwords,
+    `sslmode` is libpq's too, and `sslrootcert` has the certificates that the server's is verified
+    with.
     """
 
     kind: str
@@ -55,7 +58,10 @@ def tls(sslmode: str | None, authority: Path | None) -> dict[str, str]:
 
 @dataclass(slots=True)
 class Config:
-    """A collector's configuration, checked."""
+    """A collector's configuration, checked. `handler` is "MODULE:FUNCTION", imported from the
+    folders of `handler_path`. `handler_seconds` limits one call, and `handler_environment` is a
+    file with its variables.
+    """
 
     name: str
     group: str
@@ -72,9 +78,22 @@ class Config:
     batch_seconds: float = 0.2
     max_record_bytes: int = LARGEST_RECORD  # a topic may hold more than its limit of today
     format: str | None = None
+    handler: str = ""
+    handler_path: list[Path] = field(default_factory=lambda: [Path()])
+    handler_seconds: float = SECONDS
+    handler_environment: Path | None = None
 
     def open_sink(self, create: bool = True) -> Sink:
-        """Return the sink, not connected yet. With `create` false it is only for reading."""
+        """Return the sink, not connected yet. With `create` false it is only for reading. Raises
+        UserError if there is none.
+        """
+        if not self.sink.kind:
+            raise UserError(self.name, NO_SINK)
+        if self.handler:
+            return HandlerSink(
+                self.sink.connect, self.name, self.instance, self.canary, create,
+                seconds=self.handler_seconds, handles=[self.handler, *self.topics],
+            )  # fmt: skip
         if self.sink.kind == "sqlite":
             assert self.sink.path is not None
             return SqliteSink(self.sink.path, self.name, self.instance, self.canary, create)
@@ -84,13 +103,17 @@ class Config:
 def load(path: Path) -> Config:
     """Read and check a collector.toml. Raises UserError, which names the first wrong setting."""
     content = {"canary": None, **textfile.toml(path)}
+    if content.get("handler"):
+        content.setdefault("sink", {"kind": ""})
     for kind in ("consumer", "producer"):
         name = textfile.shaped(content.get(kind, ""), str, str(path), kind)
         beside = path.parent / name
         content[kind] = clients.read_properties(beside) if name else clients.default_settings(kind)
     config: Config = textfile.shaped(content, Config, str(path))
     sink = config.sink
-    if sink.kind == "sqlite":
+    if config.handler:
+        _handler(config, path)
+    elif sink.kind == "sqlite":
         sink.path = sink.path or config.state / "sink.db"
     elif sink.kind != "postgresql":
         what = f'must be "sqlite" or "postgresql", is "{sink.kind}"'
@@ -114,6 +137,23 @@ def load(path: Path) -> Config:
     if config.dead_letter in config.topics:
         raise UserError(f"{path}: dead_letter", "must not be one of the topics that are read")
     return config
+
+
+def _handler(config: Config, path: Path) -> None:
+    """Check a handler's settings, and complete its paths."""
+    if config.sink.kind not in ("", "postgresql"):
+        what = 'must be "postgresql" for a handler: only that is shared by all hosts'
+        raise UserError(f"{path}: sink.kind", what)
+    if not 0 < config.handler_seconds <= 3000:
+        raise UserError(f"{path}: handler_seconds", "must be over 0 and at most 3000")
+    config.handler_path = [path.parent / folder for folder in config.handler_path]
+    if config.handler_environment:
+        config.handler_environment = path.parent / config.handler_environment
+    # A call may begin a statement just before its limit, and that has the same limit.
+    least = round((2 * config.handler_seconds + 60) * 1000)
+    interval = config.consumer.get("max.poll.interval.ms", "300000")
+    if interval.isdecimal() and int(interval) < least:
+        config.consumer["max.poll.interval.ms"] = str(least)
 
 
 def reader(config: Config, isolation: str = "read_committed") -> Consumer:

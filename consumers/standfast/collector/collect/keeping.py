@@ -20,30 +20,30 @@ class Keeper:
 
     def __init__(self, config: Config) -> None:
         self.config = config
-        self.sink: Sink = config.open_sink()
+        self.sink: Sink | None = config.open_sink() if config.sink.kind else None
         self.letters = DeadLetters(config.producer, config.bootstrap, config.dead_letter)
         self.counts: Counter[str] = Counter()
         self._hourly = Sparing(HOUR)
 
-    def keep(self, part: list[Record]) -> None:
-        """Bring records into the sink, and the unfit ones into the dead-letter topic.
+    def keep(self, part: list[Record]) -> int:
+        """Bring records into the sink, and the unfit ones into the dead-letter topic. Returns how
+        many are kept.
 
         Raises Unavailable; Refused where one of several records is refused; NotSent where one can
         be neither stored nor a dead letter now. A retry skips what was kept.
         """
-        config = self.config
+        assert self.sink is not None
         good: list[Record] = []
         dead: list[tuple[Record, str]] = []
         for record in part:
-            ours = record.topic == config.canary
-            reason = None if ours else unfit(record, config.max_record_bytes, config.format)
+            reason = None if record.topic == self.config.canary else self.unfit(record)
             if reason is None:
                 good.append(record)
             else:
                 dead.append((record, reason))
         if good:
             try:
-                self._count(self.sink.write(good))
+                self.count(self.sink.write(good))
             except Refused as refusal:
                 if len(good) > 1:
                     raise
@@ -55,12 +55,22 @@ class Keeper:
                 dead.append((good[0], f"refused by the sink: {refusal}"))
         if dead:
             self.bury(dead)
+        return len(part)
+
+    def unfit(self, record: Record) -> str | None:
+        """Return why the configuration rules a record out, or None."""
+        return unfit(record, self.config.max_record_bytes, self.config.format)
+
+    def close(self) -> None:
+        """Close the sink."""
+        if self.sink:
+            self.sink.close()
 
     def bury(self, dead: list[tuple[Record, str]]) -> None:
         """Send dead letters, wait for the brokers, then note them in the sink for the audit.
         Raises as `keep` does.
         """
-        known = self.sink.known_dead([record for record, _ in dead])
+        known = self.sink.known_dead([record for record, _ in dead]) if self.sink else set()
         dead = [(record, reason) for record, reason in dead if record.id not in known]
         if not dead:
             return
@@ -68,7 +78,8 @@ class Keeper:
         left = [record for record, _ in dead if record.id not in there]
         if sent := [(record, reason) for record, reason in dead if record.id in there]:
             try:
-                self.sink.dead(sent, {key for key, whole in there.items() if not whole})
+                if self.sink:
+                    self.sink.dead(sent, {key for key, whole in there.items() if not whole})
             except Refused as refusal:
                 if len(sent) > 1:
                     raise
@@ -87,7 +98,7 @@ class Keeper:
         if left:
             raise NotSent(left, self.letters.error)
 
-    def _count(self, written: Written) -> None:
+    def count(self, written: Written) -> None:
         """Add to the counts, and raise an alarm for each conflict and clash."""
         self.counts.update(new=written.new, seen=written.seen, repeats=written.repeats)
         for record in written.conflicts:

@@ -37,16 +37,20 @@ class Positions:
         self._anew: dict[str, str] = {}  # the id of a topic that was made anew
         self._wait_until = 0.0
 
-    def begin(self, partitions: list[TopicPartition]) -> None:
-        """Take over these partitions: expect each to resume at the group's committed offset."""
+    def begin(self, partitions: list[TopicPartition]) -> dict[Place, int]:
+        """Take over these partitions: expect each to resume at the group's committed offset.
+        Returns those offsets, as far as they are known.
+        """
         from confluent_kafka import KafkaException
 
         try:
             found = self._consumer.committed(partitions, timeout=COMMITTED_SECONDS)
         except KafkaException as error:
             say(f"cannot read the group's committed offsets: {error.args[0].str()}", priority=4)
-            return
-        self._reads.update({(p.topic, p.partition): p.offset for p in found if p.offset >= 0})
+            return {}
+        committed = {(p.topic, p.partition): p.offset for p in found if p.offset >= 0}
+        self._reads.update(committed)
+        return committed
 
     def stored(self, records: Sequence[Record]) -> None:
         """Note that the sink holds these records."""

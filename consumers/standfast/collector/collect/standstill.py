@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import json
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from standfast import textfile
+from standfast.collector.handler.function import report
 from standfast.supervision import HOUR, Sparing, alarm, over, say
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from pathlib import Path
 
     from confluent_kafka import Consumer, TopicPartition
 
@@ -17,16 +22,30 @@ if TYPE_CHECKING:
     from standfast.records import Place, Record
 
 AGAIN_SECONDS = 10.0  # between two attempts to keep the same record
+FIRST_SECONDS = AGAIN_SECONDS / 8  # before a handler's second attempt; the pauses then double
+
+
+class Failed(Exception):
+    """The handler failed on `record`, in a call of `seconds`. `trace` is its traceback."""
+
+    def __init__(self, record: Record, what: str, trace: str, seconds: float) -> None:
+        super().__init__(what)
+        self.record, self.trace, self.seconds = record, trace, seconds
 
 
 class Standstill:
     """Which partitions stand still, and why: they are read again from the same record."""
 
-    def __init__(self, consumer: Consumer, positions: Positions) -> None:
-        self._consumer, self._positions = consumer, positions
+    def __init__(self, consumer: Consumer, positions: Positions, noted: Path) -> None:
+        """`noted` is a file for the alarms that stand, so that the next process can end them."""
+        self._consumer, self._positions, self._noted = consumer, positions, noted
         self._causes: dict[Place, str] = {}
         self._paused: dict[Place, float] = {}  # until when
+        self._failing: dict[Place, float] = {}  # since when the handler fails on it
         self._hourly = Sparing(HOUR)
+        self._alarms: dict[Place, str] = {}
+        with suppress(OSError, ValueError, TypeError):  # mostly there is none
+            self._alarms = {(t, n): cause for t, n, cause in json.loads(noted.read_text())}
 
     def __len__(self) -> int:
         return len(self._causes)
@@ -40,19 +59,55 @@ class Standstill:
     def unkept(self, refused: NotSent) -> None:
         """Pause the partitions of records that can be neither stored nor dead letters."""
         for place, first in refused.first.items():
-            self._consumer.pause(partitions([place]))
-            self._positions.go_back(place, first)
-            self._paused[place] = time.monotonic() + AGAIN_SECONDS
-            what = f"is stuck at offset {first}; the other partitions continue: {refused}"
+            what = self._pause(place, first, AGAIN_SECONDS, refused)
             if place in self._causes:
                 self._tell(place, what)
             else:  # it may be the brokers' trouble of a moment
                 self._causes[place] = f"stuck-{place[0]}"
                 say(f"{place[0]}/{place[1]} {what}", priority=4)
 
+    def failed(self, failure: Failed) -> None:
+        """Pause the partition of a record that the handler fails on. The pause is at least as long
+        as the call was, so that a slow failure leaves time for the others.
+        """
+        place, now = failure.record.place, time.monotonic()
+        news = place not in self._failing
+        stuck = now - self._failing.setdefault(place, now) + failure.seconds
+        pause = max(min(AGAIN_SECONDS, max(FIRST_SECONDS, stuck)), failure.seconds)
+        what = self._pause(place, failure.record.offset, pause, failure)
+        self._causes[place] = f"stuck-{place[0]}"
+        if news:
+            report(failure.trace)
+            say(f"{place[0]}/{place[1]} {what}", priority=4)
+        if stuck >= AGAIN_SECONDS:
+            self._tell(place, what)
+
+    def _pause(self, place: Place, offset: int, seconds: float, why: Exception) -> str:
+        """Read `offset` again after `seconds`. Returns what to say of the partition."""
+        self._consumer.pause(partitions([place]))
+        self._positions.go_back(place, offset)
+        self._paused[place] = time.monotonic() + seconds
+        return f"is stuck at offset {offset}; the other partitions continue: {why}"
+
     def _tell(self, place: Place, what: str) -> None:
         if self._hourly.now(str(place), self._causes[place]):
             alarm(self._causes[place], f"{place[0]}/{place[1]} {what}")
+            self._alarms[place] = self._causes[place]
+            self._note()
+
+    def _end(self, places: Iterable[Place], why: str) -> None:
+        """End the alarms of these partitions. A topic's partitions share a cause."""
+        for place in self._alarms.keys() & places:
+            cause = self._alarms.pop(place)
+            self._hourly.over(str(place))
+            self._note()
+            if cause not in self._alarms.values():
+                over(cause, f"{place[0]}/{place[1]} {why}")
+
+    def _note(self) -> None:
+        rows = [[*place, cause] for place, cause in self._alarms.items()]
+        with suppress(OSError):  # the alarm then ends by itself, after an hour
+            textfile.write(self._noted, json.dumps(rows))
 
     def try_again(self) -> None:
         """Resume the partitions whose pause is over."""
@@ -67,17 +122,24 @@ class Standstill:
 
     def kept(self, records: Iterable[Record]) -> None:
         """Note that these records were kept: their partitions go on."""
-        if self._causes:
-            for place in {r.place for r in records} & set(self._causes):
-                cause = self._causes.pop(place)
-                if self._hourly.over(str(place)):
-                    over(cause, f"{place[0]}/{place[1]} is no longer stuck")
+        if self._causes or self._alarms:
+            places = {record.place for record in records}
+            for place in places:
+                self._causes.pop(place, None)
+                self._failing.pop(place, None)
+            self._end(places, "is no longer stuck")
+
+    def assigned(self, ours: Iterable[TopicPartition]) -> None:
+        """End the alarms of the partitions that another member has now: it raises its own."""
+        others = self._alarms.keys() - {(p.topic, p.partition) for p in ours}
+        self._end(others, "is read by another host now")
 
     def forget(self, places: Iterable[Place]) -> None:
         """Forget these partitions: another member has them."""
         for place in places:
             self._causes.pop(place, None)
             self._paused.pop(place, None)
+            self._failing.pop(place, None)
 
 
 def partitions(places: Iterable[Place]) -> list[TopicPartition]:

@@ -32,6 +32,7 @@ REMEDIES = {
     "password authentication failed": "put the password of {user} into the sink's password_file",
     "no pg_hba.conf entry": "let {user} in from every host of the cluster, in pg_hba.conf",
     "does not exist": "CREATE DATABASE {dbname} OWNER {user}",
+    "permission denied for database": "GRANT CONNECT, CREATE ON DATABASE {dbname} TO {user}",
     "permission denied": "ALTER DATABASE {dbname} OWNER TO {user}",
     "no schema has been selected": "ALTER DATABASE {dbname} OWNER TO {user}",
     "already exists": "it is not Standfast's: give the sink a database of its own",

@@ -14,7 +14,7 @@ from standfast.collector.sinks.base import Raced, Refused, Sink, TooSlow, Unavai
 from standfast.errors import UserError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     import psycopg
 
@@ -38,6 +38,9 @@ MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at 
 FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
     SELECT sequence, key, value, headers::text FROM records
     WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
+# A commit waits at least for the disks. Only remote_apply waits for more, and stays.
+COMMIT = """SELECT set_config('synchronous_commit', 'on', true)
+    WHERE current_setting('synchronous_commit') <> 'remote_apply'; COMMIT"""
 
 
 class PostgresSink(Sink):
@@ -90,11 +93,11 @@ class PostgresSink(Sink):
 
     def _connected(self, seconds: float) -> psycopg.Connection[Row]:
         """Return a connection with a statement time-out of `seconds`; 0 is none."""
-        import psycopg
-
         idle = IDLE_WRITER if self._create else IDLE_READER
-        return psycopg.connect(
-            **self._connect,  # type: ignore[arg-type]
+        place = dict(self._connect)
+        own = place.pop("options", "")
+        return self._driver()(
+            **place,
             autocommit=True,
             # Of several servers ("a,b") take the one that takes writes: after a failover the first
             # is a standby. Each gets connect_timeout; the watchdog waits ten seconds.
@@ -109,8 +112,13 @@ class PostgresSink(Sink):
             # would read the whole table until the first ANALYZE. No query is worth compiling.
             options=f"-c statement_timeout={int(seconds * 1000)} "
             f"-c idle_in_transaction_session_timeout={idle} "
-            f"-c synchronous_commit=on -c enable_seqscan=off -c jit=off {LET_GO}",
+            f"-c enable_seqscan=off -c jit=off {LET_GO} {own}",
         )
+
+    def _driver(self) -> Callable[..., psycopg.Connection[Row]]:
+        import psycopg
+
+        return psycopg.connect
 
     def _has_tables(self) -> bool:
         # Not to_regclass: after a miss, it does not see a table made during this transaction.
@@ -163,13 +171,12 @@ class PostgresSink(Sink):
         assert self._connection is not None
         handle = os.dup(self._connection.fileno())
 
-        def cut() -> None:
+        def overdue() -> None:
             self._overdue = True
-            with suppress(OSError), socket.socket(fileno=os.dup(handle)) as line:
-                line.shutdown(socket.SHUT_RDWR)
+            cut(handle)
 
         self._overdue = False
-        timer = threading.Timer(BOUND + 0.5, cut)
+        timer = threading.Timer(BOUND + 0.5, overdue)
         timer.daemon = True
         timer.start()
         try:
@@ -198,7 +205,7 @@ class PostgresSink(Sink):
         self._execute("BEGIN", ())
 
     def _commit(self) -> None:
-        self._execute("COMMIT", ())
+        self._execute(COMMIT, ())
 
     def _execute(self, query: str, parameters: Sequence[Any]) -> list[Row]:
         assert self._connection is not None
@@ -254,9 +261,21 @@ class PostgresSink(Sink):
             psycopg.IntegrityError,
             psycopg.errors.ProgramLimitExceeded,
         )
-        if isinstance(error, psycopg.Error) and not isinstance(error, refused):
+        if isinstance(error, psycopg.Error) and not (isinstance(error, refused) or _raised(error)):
             return Unavailable(said)
         return Refused(_line(error))
+
+
+def cut(handle: int) -> None:
+    """Shut down the socket with this descriptor, so that a thread that waits for it wakes up."""
+    with suppress(OSError), socket.socket(fileno=os.dup(handle)) as line:
+        line.shutdown(socket.SHUT_RDWR)
+
+
+def _raised(error: psycopg.Error) -> bool:
+    """Whether a trigger refused the row: by ASSERT, or by RAISE with whatever code."""
+    code = error.sqlstate or ""
+    return code.startswith("P0") or error.diag.source_function == "exec_stmt_raise"
 
 
 @cache

@@ -34,7 +34,7 @@ RESERVED = re.compile(
     r"|dead-letters|certificate|clock|probe|mended-kafka|gate-clock|unregistered"
     r"|older-disk|salvage|truncated|rollback|unsupported-feature"
     r"|(gate|hang)-(kafka|zookeeper|kafka-controller)"
-    r"|(away|restarts|late|sink-away|stuck|moved|stranger|damaged|conflict|anew|undelivered)-.+"
+    r"|(away|restarts|late|sink-away|stuck|moved|stranger|damaged|conflict|anew|undelivered|unhandled)-.+"
     r"|relay-(down|certificate)|spool-(age|full|loss)-.+|unsafe-topics|outgrown|unclean-election"
 )
 UNITS = re.compile(

@@ -1,13 +1,12 @@
 """The collector between librdkafka's own broker and a real SQLite file: one record's mistake."""
 
 import time
-from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, Producer
 
 from standfast.collector.collect import collector as collect
 from standfast.collector.collect import standstill
@@ -15,7 +14,8 @@ from standfast.collector.collect.config import load
 from standfast.collector.sinks.sqlite import SqliteSink
 from standfast.supervision import Starts, Stop, Unread, Watchdog
 from tests.unit.kafka_base import OFFSET_FETCH, Kafka, until
-from tests.unit.standfast.collector.collect.collect_base import FakeIds
+from tests.unit.standfast.collector.collect import collect_base
+from tests.unit.standfast.collector.collect.collect_base import FakeIds, committed
 
 
 @pytest.fixture
@@ -23,19 +23,7 @@ def kafka() -> Kafka:
     return Kafka(trades=2, dead=1)
 
 
-class Run(collect.Collector):
-    """A collector that stops when `done`, and fails where that does not come."""
-
-    def until(self, done: Callable[[], bool], seconds: float = 60) -> None:
-        deadline = time.monotonic() + seconds
-
-        def look(*_: object) -> None:
-            assert time.monotonic() < deadline, f"not within {seconds} s: {self.status()}"
-            self.stop.asked = self.stop.asked or done()
-
-        self.watchdog.progress = look  # type: ignore[method-assign]
-        self.run()
-
+class Run(collect_base.Run):
     def rows(self, query: str) -> list[tuple[Any, ...]]:
         """What the sink holds, as another process sees it."""
         reader = SqliteSink(self.config.state / "sink.db", "c", "i", create=False)
@@ -54,14 +42,6 @@ def collector(kafka: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(collect, "TopicIds", FakeIds)  # that broker has no controller to ask
     monkeypatch.setattr(standstill, "AGAIN_SECONDS", 0.0)
     return Run(load(tmp_path / "collector.toml"), Stop(), Watchdog(), Starts(tmp_path / "starts"))
-
-
-def committed(collector: Run) -> dict[int, int]:
-    """Where the group stands."""
-    reader = Consumer({"bootstrap.servers": collector.config.bootstrap[0], "group.id": "c"})
-    found = reader.committed([TopicPartition("trades", n) for n in (0, 1)], timeout=20)
-    reader.close()
-    return {p.partition: p.offset for p in found}
 
 
 def test_a_header_name_that_is_no_text_makes_a_dead_letter_and_an_alarm(

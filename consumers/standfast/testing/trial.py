@@ -1,0 +1,156 @@
+"""A handler's trial: the collector's own rules, with records from a test or a file."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import time
+from contextlib import ExitStack, closing
+from itertools import islice
+from typing import TYPE_CHECKING, Any, Self
+
+import standfast
+from standfast import records
+from standfast.collector.handler.function import Handler, given
+from standfast.collector.handler.guard import Guard
+from standfast.collector.handler.runner import MOST, Runner
+from standfast.collector.sinks.base import Unavailable
+from standfast.collector.sinks.handled import SECONDS, HandlerSink
+from standfast.errors import Failure, UserError
+from standfast.feed import sources
+from standfast.testing.database import DSN, database
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    import psycopg
+
+FEED = "trial"
+
+
+class Trial:
+    """Calls a handler as a collector would, for one partition. Use it in a `with` block.
+
+    `handled` counts the records that took effect, and `rejected` has (record, reason) of each dead
+    letter. If the handler takes `db`, `dsn` names the trial's database.
+    """
+
+    def __init__(
+        self, handler: Callable[..., object], *, sql: str = "", dsn: str = "", topic: str = "trial",
+        sink: bool | None = None,
+    ) -> None:  # fmt: skip
+        """`sql` creates the handler's tables. `dsn` names a PostgreSQL; the default is
+        STANDFAST_TRIAL_DSN, or else a throw-away server. `sink` says whether the handler gets `db`;
+        by default its parameters do. Raises UserError, Failure, and psycopg.Error for `sql`.
+        """
+        name = f"{getattr(handler, '__module__', '')}:{getattr(handler, '__name__', handler)}"
+        function = Handler(name, handler)
+        sink = bool(sql) or not function.takes(1) if sink is None else sink
+        function.check(sink)
+        self.handled, self.dsn = 0, ""
+        self.rejected: list[tuple[standfast.Record, str]] = []
+        self._topic, self._offset = topic, 0
+        self._db: psycopg.Connection[Any] | None = None
+        with ExitStack() as stack:
+            notes = self._open(stack, dsn or os.environ.get(DSN, ""), sql) if sink else None
+            self._runner = Runner(function, notes, Guard(SECONDS))  # unwatched, for debuggers
+            self._stack = stack.pop_all()
+
+    def _open(self, stack: ExitStack, dsn: str, sql: str) -> HandlerSink:
+        name = f"trial_{secrets.token_hex(6)}"
+        self.dsn, self._db = stack.enter_context(database(dsn, name))
+        if sql:
+            self._db.execute(sql.encode())
+            self._db.execute("RESET ALL")  # pg_dump's output empties the search path
+        of = self._db.info
+        place = {"host": of.host, "port": of.port, "user": of.user, "dbname": of.dbname}
+        connect = {"conninfo": self.dsn, "options": of.options, **place}
+        return stack.enter_context(closing(HandlerSink(connect, name, "trial")))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._stack.close()
+
+    def send(self, *values: object) -> None:
+        """Handle records: bytes, text, a `standfast.Record`, or anything else as JSON. A Record
+        with the `feed`, `sequence` and content of an earlier one is a resend.
+
+        Raises what the handler raises other than Reject, where a collector would hold the
+        partition. The records before that one have taken effect.
+        """
+        self.send_all(values)
+
+    def send_csv(self, path: str | os.PathLike[str], key: str | None = None) -> None:
+        """As `send`, with a file's rows as `standfast feed --csv` sends them: JSON objects of
+        texts. `key` names a column. Raises UserError for a bad row.
+        """
+        with sources.opened(os.fspath(path)) as file:
+            self.send_all(of_rows(sources.csv_rows(file, os.fspath(path), key, None)))
+
+    def send_all(self, values: Iterable[object]) -> None:
+        """As `send`, for any number of records."""
+        left = map(self._logged, values)
+        while batch := list(islice(left, MOST)):
+            while batch:
+                batch = batch[self._run(batch) :]
+
+    def rows(self, query: str, parameters: Any = None) -> list[tuple[Any, ...]]:
+        """Run a statement in the trial's database, and return its rows."""
+        if self._db is None:
+            raise UserError(self._runner.handler.name, "takes no db, so the trial has no database")
+        cursor = self._db.execute(query.encode(), parameters)
+        return cursor.fetchall() if cursor.description else []
+
+    def _run(self, batch: list[records.Record]) -> int:
+        try:
+            outcome = self._runner.run(batch)
+        except Unavailable as error:
+            raise Failure("the trial's database", str(error)) from error
+        self.handled += outcome.written.new - outcome.written.repeats
+        self.rejected += [(given(record), reason) for record, reason in outcome.rejected]
+        if outcome.error is not None:
+            number = batch[outcome.done].sequence
+            outcome.error.add_note(f"A collector would hold the partition at record {number}.")
+            raise outcome.error
+        return outcome.done
+
+    def _logged(self, value: object) -> records.Record:
+        """Return the record that a feed would make of `value`, at the next offset."""
+        if not isinstance(value, bytes | str | standfast.Record | None):
+            value = json.dumps(value)
+        r = value if isinstance(value, standfast.Record) else standfast.Record(_bytes(value))
+        offset, self._offset = self._offset, self._offset + 1
+        now = time.time_ns() // 1_000_000
+        feed, sequence = r.feed or FEED, offset + 1 if r.sequence is None else r.sequence
+        event_time = now if r.event_time is None else r.event_time
+        headers = [
+            (records.FEED_HEADER, feed.encode()),
+            (records.SEQUENCE_HEADER, b"%d" % sequence),
+            (records.EVENT_TIME_HEADER, b"%d" % event_time),
+            *((name, _bytes(content)) for name, content in r.headers),
+        ]
+        key, content = _bytes(r.key), _bytes(r.value)
+        return records.Record(
+            "trial", r.topic or self._topic, 0, offset, key, content, headers,
+            r.timestamp_ms or now, event_time, feed, sequence,
+            records.content_hash(key, content, headers),
+        )  # fmt: skip
+
+
+def of_rows(rows: Iterable[sources.Row]) -> Iterator[standfast.Record]:
+    """Yield a file's rows as records of a new feed. Raises UserError for a bad row."""
+    feed = f"{FEED}-{secrets.token_hex(4)}"
+    for row in rows:
+        if row.problem:
+            raise UserError("bad row", row.problem)
+        if not row.skipped:
+            yield standfast.Record(
+                row.value, row.key, event_time=row.event_time, feed=feed, sequence=row.sequence
+            )
+
+
+def _bytes(content: bytes | str | None) -> bytes | None:
+    return content.encode() if isinstance(content, str) else content

@@ -1,0 +1,115 @@
+"""A handler between librdkafka's own broker and a real PostgreSQL: collect, audit and refill."""
+
+import json
+import os
+import sys
+
+import pytest
+
+from standfast.__main__ import main
+from standfast.collector.audit import audit, refill_command
+from standfast.collector.audit.together import together
+from standfast.collector.collect import collector
+from standfast.collector.collect.config import load
+from standfast.feed import sender
+from tests.servers import handler_base
+from tests.servers.handler_base import add, trade
+from tests.unit import audit_base
+from tests.unit.kafka_base import Kafka
+from tests.unit.standfast.collector.collect.collect_base import (
+    FakeIds,
+    committed,
+    handler_config,
+    handling,
+)
+
+books, kafka = handler_base.books, audit_base.kafka  # fixtures
+MODULE = """
+import json, os
+from pathlib import Path
+
+def handle(record, db):
+    print("chatter", end="")
+    amount = json.loads(record.value)["amount"] * int(os.environ["FACTOR"])
+    db.execute(Path("insert.sql").read_text(), (amount,))
+"""
+
+
+@pytest.fixture
+def broker():
+    return Kafka(trades=2, dead=1)
+
+
+@pytest.fixture
+def config(kafka, books, tmp_path, monkeypatch):
+    monkeypatch.setattr(FakeIds, "of", lambda *_: "id")
+    monkeypatch.setattr(collector, "TopicIds", FakeIds)
+    monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
+    monkeypatch.setattr(refill_command, "require_agreement", lambda *_: None)
+    monkeypatch.setattr(sys, "path", sys.path.copy())
+    before = set(os.environ)
+    (tmp_path / "billing.py").write_text(MODULE)
+    (tmp_path / "insert.sql").write_text("INSERT INTO events (amount) VALUES (%s)")
+    (tmp_path / "env").write_bytes(b"FACTOR=100\0")
+    sink = 'host = "{host}"\nport = {port}\ndatabase = "{dbname}"\nuser = "{user}"'
+    more = f'handler_environment = "env"\n[sink]\nkind = "postgresql"\n{sink}'
+    yield handler_config(tmp_path, kafka.bootstrap, more.format(**books.connect))
+    sys.modules.pop("billing", None)
+    for name in os.environ.keys() - before:
+        del os.environ[name]
+
+
+def audited(config):
+    rows = list(audit.audited(load(config), "trades", None, None))
+    return together([{"host": "i", "partitions": rows}], {}).partitions[0]
+
+
+def refilled(config, capsys, *options):
+    assert main(["refill", str(config), *options]) == 0
+    return json.loads(capsys.readouterr().out)
+
+
+def test_the_audit_proves_the_result_and_dead_letters_go_through_the_corrected_handler(
+    kafka, books, config, capsys
+):
+    kafka.send("trades", trade(1), trade(-2), trade(4))
+    for group in ("c", "reads-it-all-again"):
+        run = handling(config, add, group)
+        run.until(lambda run=run: run.positions._next.get(("trades", 0), [0])[0] == 3)
+    assert (books.applied(), committed(run)[0], len(kafka.log("dead"))) == ([1, 4], 3, 1)
+    found = audited(config)
+    assert found.good and found.reasons.keys() == {"rejected by the handler: negative"}
+    assert "unhandled" not in capsys.readouterr().err
+    for brought in (1, 0):
+        told = refilled(config, capsys, "--dead-letters")
+        assert (told["stored"], told["left"]) == (brought, 0)
+    assert books.applied() == [1, 4, -200]
+    assert not audited(config).dead
+
+
+def test_a_new_handler_of_an_old_group_says_what_it_missed_and_the_operator_decides(
+    kafka, books, config, capsys
+):
+    kafka.send("trades", trade(1), trade(2), trade(4))
+    kafka.commit("c", "trades", 2)
+    run = handling(config, add)
+    run.until(lambda: bool(books.applied()) and not run.unhandled._due)
+    said = capsys.readouterr().err
+    assert "alarm unhandled-c: " in said and "trades/0 before offset 2" in said
+    assert (books.applied(), audited(config).missing.pairs()) == ([4], [[0, 1]])
+    refilled(config, capsys, "--mark-handled", "--offsets", '{"trades": {"0": [[0, 0]]}}')
+    for _ in range(2):
+        refilled(config, capsys, "--offsets", '{"trades": {"0": [[0, 2]]}}')
+    assert books.applied() == [4, 200]
+    assert audited(config).good
+    run.unhandled.begin({("trades", 0): 2})
+    run.unhandled.look()
+    assert not run.unhandled._due and "alarm" not in capsys.readouterr().err
+
+
+def test_a_refill_stops_where_the_handler_fails(kafka, books, config, capsys):
+    kafka.send("trades", trade(1), b"{}", trade(4))
+    assert main(["refill", str(config), "--offsets", '{"trades": {"0": [[0, 2]]}}']) == 1
+    said = capsys.readouterr().err
+    assert "trades/0 offset 1: billing:handle raised KeyError: 'amount'" in said
+    assert books.applied() == [100]
