@@ -80,7 +80,7 @@ def command(
     """
 
     def declare(body: Callable[..., int]) -> Task:
-        name = body.__name__.replace("_", "-")
+        name = body.__name__.rstrip("_").replace("_", "-")
 
         @wraps(body)
         def run(context: Context, **given: object) -> None:
@@ -132,12 +132,47 @@ def init(
 ) -> int:
     """Create a project folder with an inventory.
 
-    Writes `inventory/production.yml`, a `.gitignore`, an example consumer and an example check.
-    With `--hosts` the inventory needs no editing. It overwrites nothing, and contacts no machine.
+    Writes `inventory/production.yml`, a `.gitignore`, an example handler with its test, and an
+    example check. With `--hosts` the inventory needs no editing. It overwrites nothing, and
+    contacts no machine.
     """
     from standfastctl import init
 
     return init.main(Path(dir), hosts, witnesses, user, ssh_config, metadata)
+
+
+@command(
+    Group.SET_UP,
+    {
+        "consumer": "the name of a consumer that has a handler",
+        "csv": "call the handler for each row of this file, instead of running its tests",
+        "json": "the same for a file of JSON lines",
+        "key": "the column that is the record's key",
+        "sql": "a file that creates the handler's tables",
+        "query": "SQL whose rows are printed at the end",
+        "dsn": "a database to use instead of a throw-away one; changes to its existing tables stay",
+    },
+    {0: "it passed", 1: "a test failed, or the handler would hold a partition"},
+)
+def try_(
+    _: Context,
+    consumer: str,
+    csv: str = "",
+    json: str = "",
+    key: str = "",
+    sql: str = "",
+    query: str = "",
+    dsn: str = "",
+) -> int:
+    """Test a handler on this machine, without a cluster.
+
+    Runs the `test_*.py` among its files, or calls it for each row of a file, by the collector's
+    rules. A handler with a sink gets a throw-away PostgreSQL.
+    """
+    from standfastctl.tasks import trial
+
+    options = {"csv": csv, "json": json, "key": key, "sql": sql, "query": query, "dsn": dsn}
+    return trial.main(consumer, options)
 
 
 @command(
@@ -662,6 +697,7 @@ def migrate(
         "conflicts": (
             "also copy records whose offset has other content in the sink, as after a rescue"
         ),
+        "mark_handled": "note the records as handled by --collector, without calling its handler",
     },
     {0: "nothing is missing any more", 1: "records are still missing, or a host is unreachable"},
 )
@@ -677,13 +713,17 @@ def refill(
     yes: bool = False,
     without: str = "",
     conflicts: bool = False,
+    mark_handled: bool = False,
 ) -> int:
     """Copy missing records from Kafka into the sinks.
 
-    Records that a sink has already are skipped. Run it again to resume.
+    A handler is called for them. Records that a sink has already are skipped. Run it again to
+    resume.
     """
     from standfastctl.tasks.audit import refill, replay
 
+    if mark_handled and (dead_letters or into is not None):
+        die("refill: --mark-handled is for missing records: omit --dead-letters and --into", code=2)
     if dead_letters:
         more = bool(since or until or into or conflicts)
         return refill.dead_letters(collector, topic, more, rate, yes)
@@ -691,7 +731,7 @@ def refill(
         if conflicts:
             die("refill: --conflicts fills the sinks, and --into does not: omit one", code=2)
         return replay.main(topic, since, until, into, rate, yes, collector)
-    return refill.main(collector, topic, since, until, rate, yes, conflicts)
+    return refill.main(collector, topic, since, until, rate, yes, conflicts, mark_handled)
 
 
 @command(

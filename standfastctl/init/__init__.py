@@ -25,17 +25,14 @@ from standfastctl.paths import HOME
 
 INVENTORY = "inventory/production.yml"
 EXAMPLE = "inventory/production.example.yml"
-COPIED = (
-    EXAMPLE,
-    "inventory/schema.json",
-    "inventory/scripts/large_trades.py",
-    "inventory/checks/test_example.py",
-)
+COPIED = (EXAMPLE, "inventory/schema.json", "inventory/checks/test_example.py")
+HANDLER = ("large_trades.py", "test_large_trades.py")
 IGNORED = "/inventory/secrets/\n/build/\n/journal/\nbackup-*.tar*\nstandfast-*.run\n__pycache__/\n"
 # Without --hosts. These addresses are reserved for documentation (RFC 5737): no machine has them.
 PLACEHOLDERS = "192.0.2.11,192.0.2.12,192.0.2.13"
 PLACEHOLDER_NETWORK = "192.0.2.0/24"
 ARCHIVES = {"zookeeper": "build/dist/kafka-3.9.2.tar", "kraft": "build/dist/kafka-4.4.0.tar"}
+NEXT = ("try large-trades", "preflight", "deploy", "verify")
 SECONDS = 10  # for ssh to read its configuration
 Machines = Sequence[tuple[str, str]]  # name and address
 
@@ -86,6 +83,8 @@ def main(
         voting=5 if len(brokers) >= 5 and not voters else 3,
     )
     copies = {name: (HOME / name).read_text("utf-8") for name in COPIED}
+    for name in HANDLER:
+        copies[f"app/{name}"] = Path(__file__).with_name(f"{name}.j2").read_text("utf-8")
     files = {INVENTORY: text, **copies, ".gitignore": IGNORED}
     _validate(files)
     _write(folder, files)
@@ -100,7 +99,7 @@ def main(
             "# this machine has no direct route to every host: add the address that they see SSH\n"
             f"  # come from to firewall.controllers in {INVENTORY}"
         )
-    steps += [f"standfastctl {name}" for name in ("preflight", "deploy", "verify")]
+    steps += [f"standfastctl {name}" for name in NEXT]
     print("Next:", *steps, sep="\n  ")
     return 0
 

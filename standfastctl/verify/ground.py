@@ -16,13 +16,14 @@ import paramiko
 
 from standfast.collector.collect import try_sink
 from standfast.collector.collect.config import tls
+from standfast.collector.sinks.handled import HandlerSink
 from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure, UserError
 from standfastctl import connect
 from standfastctl.cluster.files.layout import FIREWALL, SPOOLS
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.finding import Finding
-from standfastctl.cluster.model import Cluster, Machine, PostgresqlSink
+from standfastctl.cluster.model import Cluster, Handler, Machine, PostgresqlSink
 from standfastctl.cluster.observed import look_at, snapshot
 from standfastctl.cluster.observed.seen import Listener
 from standfastctl.cluster.preflight import preflight
@@ -146,10 +147,13 @@ def database(cluster: Cluster, sink: PostgresqlSink, host: str) -> list[Finding]
         **tls(sink.sslmode, sink.authority),
     }
     ways = {port: f"{server}:{sink.port}" for port, server in zip(ports, servers, strict=True)}
+    # Handlers have schemas of their own, so tables in the application's are not in their way.
+    users = {type(one) for one in cluster.collectors.values() if one.sink == sink.name}
+    kind = HandlerSink if users == {Handler} else PostgresSink
     said = ""
     with _forwarding(cluster, host, ways) as complaints:
         try:
-            try_sink.attempt(partial(PostgresSink, login, "preflight", host), login, keep=False)
+            try_sink.attempt(partial(kind, login, "preflight", host), login, keep=False)
         except (Failure, UserError) as error:
             said = error.what
     if not said:

@@ -17,8 +17,8 @@ _, FIRST, UPDATE = re.findall(r"(?ms)^```sh\n(.*?)^```", PAGE)
 # No program of Standfast's on the hosts has it.
 REQUIREMENTS = re.search(r"(?ms)^idna==.*?[^\\]\n", (ROOT / "requirements.lock").read_text())[0]
 REQUIRE = """cd my-cluster; cp ../requirements.txt .
-    sed -i 's/^    watchdog: true/&\\n    requirements: requirements.txt/' inventory/production.yml
-    sed -i '/^import os$/a import idna' inventory/scripts/large_trades.py
+    sed -i 's/^    handler: .*/&\\n    requirements: requirements.txt/' inventory/production.yml
+    sed -i '/^import json$/a import idna' app/large_trades.py
 """
 
 
@@ -66,7 +66,7 @@ def test_a_cluster_is_deployed_and_updated_from_bundles_alone(node, figure):
     figure("from a bundle to a verified cluster, with preflight", node.run(adapted(FIRST)))
 
     (node.home / "requirements.txt").write_text(REQUIREMENTS)
-    node.run(f"{REQUIRE}grep -q 'import idna' inventory/scripts/large_trades.py")
+    node.run(f"{REQUIRE}grep -q 'import idna' app/large_trades.py")
     with pytest.raises(OSError, match=r"--requirements=requirements\.txt`"):
         node.run("cd my-cluster; standfastctl deploy --yes")
     node.run(f"cd my-cluster/build; rm -r cache; ln -s {CACHE} cache")  # spares the downloads

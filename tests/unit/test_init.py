@@ -32,7 +32,7 @@ def test_the_inventory_needs_no_editing(create, tmp_path, capsys):
     assert cluster.tls and not cluster.is_lab and cluster.ssh.user == "ops"
     assert (cluster.firewall.controllers, cluster.firewall.ssh_ports) == (("10.0.9.5",), (22, 2222))
     assert project.inventories(tmp_path / "new") == [cluster.path]
-    assert (tmp_path / "new" / cluster.consumers["large-trades"].files[0]).is_file()
+    assert cluster.consumers["large-trades"].handler == "large_trades:handle"
     schema = cluster.path.read_text().splitlines()[0].partition("$schema=")[2]
     assert (cluster.path.parent / schema).is_file()
     assert "/inventory/secrets/" in (tmp_path / "new/.gitignore").read_text().split()

@@ -73,6 +73,13 @@ def test_the_packages_hold_no_secret_and_the_wheel_works_in_an_empty_folder(tmp_
 
     assert run(installed, "-m", "standfastctl", "--version") == [release.replace("-", " ")]
     run(installed, "-m", "standfastctl", "init", ".")
+    tried = ("-m", "standfastctl", "try", "large-trades")
+    assert run(installed, *tried)[-1].startswith("2 passed")
+    (empty / "trades.csv").write_text("symbol,price,quantity\nACME,12.50,30000\n")
+    assert run(installed, *tried, "--csv=trades.csv") == [
+        "large trade: ACME for 375000.00",
+        "trades.csv: 1 handled, 0 dead letters",
+    ]
     inventory = empty / "inventory/production.yml"
     text = inventory.read_text()
     for service, artifact in (("kafka", "kafka_2.13-3.9.2"), ("zookeeper", "zookeeper-3.9.7")):

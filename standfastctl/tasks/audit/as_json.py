@@ -11,7 +11,8 @@
      "spools": [{"source": producer or file, "feed", "topic", "collector",
                  "spooled", "stored", "dead", "waiting", "set_aside", "damaged", "dismissed",
                  "in_log", "missing", "unchecked": [[first, last]]}],
-     "spools_unread": [why], "producers_left_out": [name]}
+     "spools_unread": [why], "producers_left_out": [name],
+     "unaudited": [name]}                                 the handlers that have no sink
 
 standfast.collector.audit.together and standfast.collector.audit.account explain each key.
 """
@@ -57,4 +58,5 @@ def as_object(found: Found) -> dict[str, Any]:
         "spools": [one.as_json() for one in found.spools.followed],
         "spools_unread": list(found.spools.unread),
         "producers_left_out": list(found.spools.left_out),
+        "unaudited": list(found.unaudited),
     }

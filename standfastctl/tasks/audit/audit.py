@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 from standfast import clients
 from standfast.audit.union import Total, union
 from standfast.collector.audit.together import Audit, together
+from standfast.collector.collect.config import NO_SINK
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
@@ -109,10 +110,12 @@ def audit(
     scope = resume.kept("collector", "topic", "since", "until", "without")
     if asked.since is not None:  # an age such as 2h would skip records by then
         scope["since"] = datetime.fromtimestamp(asked.since // 1000, UTC).isoformat()
+    found = Found(cluster, audits, spools=followed, scope=scope)
+    found = replace(found, unaudited=unaudited(cluster, collector, topic))
     if book is None:
-        return Found(cluster, audits, spools=followed, scope=scope)
+        return found
     unlogged = book.acknowledged - sequences(cluster, topic, book.feed)
-    return Found(cluster, audits, book.feed, len(book.acknowledged), unlogged, followed, scope)
+    return replace(found, ledger=book.feed, acknowledged=len(book.acknowledged), unlogged=unlogged)
 
 
 def _spools(
@@ -148,7 +151,14 @@ def tally(cluster: Cluster, name: str) -> Total:
 
 def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
     """Return the collectors that the options select. Exit with 2 if there is none."""
-    every = cluster.collectors
+    every = cluster.with_sinks
+    if collector in cluster.collectors.keys() - every.keys():
+        letters = cluster.collectors[collector].dead_letter
+        remedy = (
+            "standfastctl status shows its lag, and standfastctl refill "
+            f"--topic {letters} --since 7d --into FILE saves its dead letters"
+        )
+        connect.die(f"audit: {collector} {NO_SINK}; next: {remedy}", code=2)
     if collector and collector not in every:
         there = ", ".join(every) or "none"
         connect.die(f"audit: {collector}: no such collector; there are {there}", code=2)
@@ -158,8 +168,15 @@ def chosen(cluster: Cluster, collector: str, topic: str) -> list[str]:
         if collector in ("", name) and (not topic or topic in one.topics)
     ]
     if not found:
-        connect.die(f"audit: no collector keeps {topic or 'anything'}", code=2)
+        why = "".join(f"; {name} {NO_SINK}" for name in unaudited(cluster, "", topic))
+        connect.die(f"audit: no collector keeps {topic or 'anything'}{why}", code=2)
     return found
+
+
+def unaudited(cluster: Cluster, collector: str, topic: str) -> list[str]:
+    """Return the handlers without a sink that the options would select."""
+    every = () if collector else cluster.collectors.values()
+    return [one.name for one in every if not one.sink and topic in ("", *one.topics)]
 
 
 def moment(option: str, text: str) -> int | None:

@@ -3,6 +3,7 @@
 It audits, shows what is missing, and copies that in parts. Records that a sink has are skipped, so
 an interrupted run resumes when it is repeated. With --dead-letters each sink retries the records
 that it refused before. With --conflicts a record is also copied where its offset holds another.
+A handler is called for the records, unless --mark-handled says that their effects exist.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from rich.text import Text
 from standfast.collector.audit.together import Audit
 from standfast.ranges import Ranges
 from standfastctl import connect, resume, tasks
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Handler
 from standfastctl.errors import ending
 from standfastctl.tasks import lock
 from standfastctl.tasks.audit import audit as auditing
@@ -29,6 +30,7 @@ from standfastctl.tasks.audit.noted import note
 from standfastctl.tasks.audit.screen import BUT_FOR_LETTERS, Found, many, show
 
 SECONDS = 600.0  # for one part
+CALL = 0.1  # seconds more for each record that goes through a handler
 PART = 100_000  # records brought between two steps of the bar
 PAIRS = 400  # ranges in one command: each may have a topic's name, and a command has 128 KB
 Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (first, last) offsets
@@ -36,10 +38,12 @@ Part = dict[str, dict[int, list[tuple[int, int]]]]  # by topic and partition: (f
 
 def main(
     collector: str, topic: str, since: str, until: str, rate: float, yes: bool,
-    conflicts: bool = False,
+    conflicts: bool = False, marked: bool = False,
 ) -> int:  # fmt: skip
     """Refill; returns the exit code: 0 nothing is missing any more, 1 something is, 130 Ctrl-C."""
     cluster, console = connect.begin("refill of"), tasks.console()
+    if marked and not isinstance(cluster.consumers.get(collector), Handler):
+        connect.die("refill: --mark-handled needs --collector with a handler's name", code=2)
     found = auditing.audit(cluster, collector, topic, since, until)
     show(console, found)
     note(cluster, found.audits, not (since or until))
@@ -52,11 +56,17 @@ def main(
         console.print("nothing to bring")
         say_gone(console, found)
         return 0 if found.code == BUT_FOR_LETTERS else found.code
-    if not tasks.may(cluster, yes, "refill", f"bring {missing:,} records?"):
+    question = f"bring {missing:,} records?"
+    if marked:
+        question = f"note {missing:,} records as handled, so that {collector} never gets them?"
+    elif found.unhandled:
+        question = f"{question[:-1]}, and call the handler of {' and '.join(found.unhandled)}?"
+    if not tasks.may(cluster, yes, "refill", question):
         connect.die("refill: nothing was changed", code=1)
     lock.announce(cluster, f"a refill of {missing:,} records")
     with ending("refill", resume.command(**found.scope)):
-        code = bring_all(cluster, console, found, missing, rate, conflicts)
+        flags = " --conflicts" * conflicts + " --mark-handled" * marked
+        code = bring_all(cluster, console, found, missing, rate, flags)
         if not code:  # the sinks have committed each record that was missing
             note(cluster, {n: filled(of) for n, of in found.audits.items()}, not (since or until))
             if topic or since or until:
@@ -132,17 +142,18 @@ def say_gone(console: Console, found: Found) -> int:
 
 
 def bring_all(
-    cluster: Cluster, console: Console, found: Found, missing: int, rate: float,
-    conflicts: bool = False,
-) -> int:  # fmt: skip
-    """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left."""
+    cluster: Cluster, console: Console, found: Found, missing: int, rate: float, flags: str = ""
+) -> int:
+    """Refill each collector on one host, with a progress bar. Return 0, or 1 if any is left.
+    `flags` are further options of `standfast refill`, each after a space.
+    """
     total = Counter[str]()
     with Progress(console=console, transient=True) as progress:
         bar = progress.add_task("bringing", total=missing)
         for name, audit in found.audits.items():
             host = _host(cluster, audit)
             for part, size in parts(audit):
-                total.update(bring(cluster, host, name, part, size, rate, conflicts))
+                total.update(bring(cluster, host, name, part, size, rate, flags))
                 progress.advance(bar, size)
     left, unfit = missing - total.total(), total["unfit"]
     console.print(f"brought {total['stored']:,} of {missing:,} records")
@@ -181,18 +192,18 @@ def parts(audit: Audit) -> Iterator[tuple[Part, int]]:
 
 
 def bring(
-    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float,
-    conflicts: bool = False,
-) -> dict[str, int]:  # fmt: skip
+    cluster: Cluster, host: str, name: str, part: Part, size: int, rate: float, flags: str = ""
+) -> dict[str, int]:
     """Have the collector's own program on a host bring one piece of `size` records.
 
     Returns how many are now "stored", were "seen" in the sink already, and are "unfit" for any
     sink. Raises OSError.
     """
     wanted = shlex.quote(json.dumps(part))
-    options = f"--rate {rate:g} --offsets {wanted}{' --conflicts' if conflicts else ''}"
+    options = f"--rate {rate:g} --offsets {wanted}{flags}"
     line = auditing.command(cluster, name, "refill", options)
-    answer = json.loads(connect.run(cluster, host, line, SECONDS + size / (rate or 1e9)))
+    each = 1 / (rate or 1e9) + CALL * isinstance(cluster.consumers[name], Handler)
+    answer = json.loads(connect.run(cluster, host, line, SECONDS + size * each))
     return {"stored": answer["stored"], "seen": answer["seen"], "unfit": _unfit(answer)}
 
 

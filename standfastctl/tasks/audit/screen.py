@@ -12,9 +12,10 @@ from rich.table import Table
 from rich.text import Text
 
 from standfast.collector.audit.together import Audit, Opened, Partition
+from standfast.collector.collect.config import NO_SINK
 from standfast.ranges import Ranges
 from standfastctl import connect, resume
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import Cluster, Handler
 from standfastctl.tasks.audit.spools import Spools
 
 BUT_FOR_LETTERS = 3  # the exit code if dead letters and set-aside records are the only faults
@@ -27,6 +28,10 @@ PLACES = {
     "dead": "dead", "set_aside": "set aside", "damaged": "damaged", "missing": "missing",
 }  # fmt: skip
 DISMISS = "resend them, then dismiss them (docs/develop/sinks.md#audit-from-spool-to-sink)"
+HANDLED = (
+    "a refill calls the handler of {0} for the missing records; if their effects exist already, "
+    "run standfastctl refill --collector {0} --mark-handled instead"
+)
 
 
 @dataclass(frozen=True)
@@ -40,6 +45,7 @@ class Found:
     unlogged: Ranges = field(default_factory=Ranges)
     spools: Spools = field(default_factory=Spools)
     scope: Mapping[str, object] = field(default_factory=dict)  # a refill's options for the same
+    unaudited: Sequence[str] = ()  # the handlers that have no sink
 
     def count(self, what: str) -> int:
         """How many records are of one kind ("log", "missing", "dead", …), in all collectors."""
@@ -50,6 +56,12 @@ class Found:
     def unasked(self) -> bool:
         """Whether a host could not be asked, so that the missing records are unknown."""
         return any(audit.unasked for audit in self.audits.values())
+
+    @property
+    def unhandled(self) -> list[str]:
+        """The handlers that have missed records."""
+        missed = (name for name, of in self.audits.items() if any(p.missing for p in of.partitions))
+        return [name for name in missed if isinstance(self.cluster.consumers.get(name), Handler)]
 
     @property
     def code(self) -> int:
@@ -79,6 +91,10 @@ def show(console: Console, found: Found) -> None:
                 console.print(Text(f"- {line}", "yellow"))
         for line in letters(audit):
             console.print(Text(f"- {line}", "yellow"))
+        if name in found.unhandled:
+            console.print(Text(f"- {HANDLED.format(name)}", "yellow"))
+    for name in found.unaudited:
+        console.print(Text(f"- {name} is not audited: it {NO_SINK}"))
     _spools(console, found.spools)
     if found.ledger and not found.unasked:
         lost = len(found.unlogged)

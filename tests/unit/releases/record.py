@@ -63,7 +63,7 @@ def write(commit):
     (to / "surface.txt").write_text("".join(f"{line}\n" for line in surface(root)))
     pages = Path("README.md").read_text() + Path("consumers/README.md").read_text()
     examples = re.findall(r"```python\n(.*?)```", pages, re.DOTALL)
-    (kept / "producer.py").write_text(next(one for one in examples if "Feed(" in one))
+    (kept / "producer.py").write_text(next(one for one in examples if "ledger=" in one))
     _stream(kept)
     _control_node(root, kept)
     if exists("standfastctl.cluster.migration"):

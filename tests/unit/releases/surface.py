@@ -16,7 +16,7 @@ from invoke import Collection
 # A release need not have them all.
 LIBRARY = (
     "audit.union", "clients", "errors", "feed", "feed.figures", "feed.ledger", "ledger", "ranges",
-    "spool.state", "supervision", "union",
+    "spool.state", "supervision", "testing", "union",
 )  # fmt: skip
 WITH_OPTIONS = ("dist", "drills", "lab", "tests.verify")
 PROGRAMS = (
@@ -98,7 +98,8 @@ def _options(command, parser):
 
 
 def _library():
-    for module in (import_module(f"standfast.{n}") for n in LIBRARY if exists(f"standfast.{n}")):
+    names = ["standfast", *(f"standfast.{name}" for name in LIBRARY)]
+    for module in map(import_module, filter(exists, names)):
         own = [
             n for n, of in vars(module).items() if getattr(of, "__module__", 0) == module.__name__
         ]

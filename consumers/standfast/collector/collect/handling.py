@@ -32,12 +32,9 @@ def load_handler(config: Config) -> Handler | None:
         STANDFAST_BOOTSTRAP=",".join(config.bootstrap),
         STANDFAST_STATE=str(config.state),
     )
-    before = set(os.environ.items())
-    if config.handler_environment:
-        environment.load(config.handler_environment)
-    variables = dict(set(os.environ.items()) - before)
+    secrets = environment.load(config.handler_environment) if config.handler_environment else {}
     try:
-        handler = function.imported(config.handler, config.handler_path, variables)
+        handler = function.imported(config.handler, config.handler_path, secrets)
     except NotImported as error:
         report(error.trace)
         raise

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from standfast.records import Record
 
 NAME = re.compile(r"\w+(\.\w+)*:\w+")
-SHORTEST_SECRET = 8  # characters; a shorter value would be found in any text
+SHORTEST_SECRET = 4  # characters; a shorter value would be found in any text
 FRAMES = 8  # of a traceback in one line
 LAZY = "must do its work before it returns: no async def, no yield (asyncio.run works inside it)"
 
@@ -35,13 +35,13 @@ class NotImported(UserError):
 
 @dataclass(frozen=True)
 class Handler:
-    """A function that can be called as a handler. The values of `variables` are kept out of what is
+    """A function that can be called as a handler. The values of `secrets` are kept out of what is
     reported of it.
     """
 
     name: str
     function: Callable[..., object]
-    variables: Mapping[str, str] = field(default_factory=dict, repr=False)
+    secrets: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def batch(self) -> bool:
@@ -84,8 +84,8 @@ class Handler:
             raise TypeError(f"a handler {LAZY}")
 
     def masked(self, text: str) -> str:
-        """Return `text` with $NAME in place of each variable's value."""
-        for name, value in sorted(self.variables.items(), key=lambda pair: -len(pair[1])):
+        """Return `text` with $NAME in place of each secret."""
+        for name, value in sorted(self.secrets.items(), key=lambda pair: -len(pair[1])):
             if len(value) >= SHORTEST_SECRET:
                 text = text.replace(value, f"${name}").replace(repr(value)[1:-1], f"${name}")
         return text
@@ -119,7 +119,7 @@ def report(trace: str) -> None:
         say(line, priority=3)
 
 
-def imported(name: str, folders: Iterable[Path], variables: Mapping[str, str]) -> Handler:
+def imported(name: str, folders: Iterable[Path], secrets: Mapping[str, str]) -> Handler:
     """Import "MODULE:FUNCTION" from `folders`. Raises NotImported, or another UserError."""
     if not NAME.fullmatch(name):
         raise UserError(name, "should be MODULE:FUNCTION, as in billing:handle")
@@ -130,14 +130,14 @@ def imported(name: str, folders: Iterable[Path], variables: Mapping[str, str]) -
     try:
         module = importlib.import_module(module_name)
     except (Exception, SystemExit) as error:
-        unknown = Handler(name, print, variables)
+        unknown = Handler(name, print, secrets)
         refusal = NotImported(name, f"cannot be imported: {unknown.summary(error)}")
         refusal.trace = unknown.trace(error)
         raise refusal from error
     if not callable(found := getattr(module, function, None)):
         place = getattr(module, "__file__", None) or module_name
         raise UserError(name, f"{place} has no function {function}")
-    return Handler(name, found, variables)
+    return Handler(name, found, secrets)
 
 
 def given(r: Record) -> standfast.Record:

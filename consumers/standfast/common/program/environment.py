@@ -16,9 +16,11 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-def load(path: Path) -> None:
-    """Add a consumer's variables to this process's environment. Raises UserError."""
-    secret = path.with_name(f"{path.name}.secret")
+def load(path: Path) -> dict[str, str]:
+    """Add a consumer's variables to this process's environment, and return the secret ones. Raises
+    UserError.
+    """
+    secret, secrets = path.with_name(f"{path.name}.secret"), {}
     for file in (path, secret) if secret.exists() else (path,):
         try:
             content = file.read_bytes()
@@ -29,4 +31,7 @@ def load(path: Path) -> None:
         if rest or not all(name and equals for name, equals, _ in variables):
             raise UserError(str(file), "is damaged: run standfastctl deploy")
         os.environb.update({name: value for name, _, value in variables})
+        if file == secret:
+            secrets = {os.fsdecode(name): os.fsdecode(value) for name, _, value in variables}
     time.tzset()  # TZ may be among them
+    return secrets

@@ -27,7 +27,8 @@ def written(tmp_path, monkeypatch):
     def write(source, more=""):
         (tmp_path / "app").mkdir()
         (tmp_path / "app/billing.py").write_text(source)
-        (tmp_path / "env").write_bytes(b"API_KEY=s3cret-value\0MODE=live\0")
+        (tmp_path / "env").write_text("MODE=live\n")
+        (tmp_path / "env.secret").write_bytes(b"API_KEY=s3cret-value\0")
         own = 'handler_path = [".", "app"]\nhandler_environment = "env"\n'
         return handler_config(tmp_path, "127.0.0.1:1", own + more)
 
