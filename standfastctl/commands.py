@@ -392,6 +392,28 @@ def timeline(_: Context, since: str = "2h", json: bool = False) -> int:
 @command(
     Group.EVERY_DAY,
     {
+        "name": "a consumer, or another service such as kafka, probe or relay",
+        "since": f"{SINCE} (default: 2h; with --follow 1m)",
+        "follow": "keep printing new lines, until Ctrl-C",
+        "json": "print one JSON object for each entry",
+    },
+    {0: "every machine was read", 1: "a machine could not be read"},
+    closed=0,
+)
+def logs(_: Context, name: str, since: str = "", follow: bool = False, json: bool = False) -> int:
+    """Show a consumer's or a service's log from all machines, in order.
+
+    It includes what systemd says about the process, such as its exit code. With `--follow`, a
+    machine that is unreachable is tried again, and its log resumes where it broke off.
+    """
+    from standfastctl.tasks.monitoring import logs
+
+    return logs.main(name, since, follow, json)
+
+
+@command(
+    Group.EVERY_DAY,
+    {
         "since": f"{SINCE} (default: 1d)",
         "into": "the file to write (default: build/CLUSTER.html)",
         "serve": "serve a live page to this machine's browser instead, until Ctrl-C",

@@ -18,7 +18,7 @@ from standfast.errors import StandfastError
 
 __all__ = [
     "INTERRUPTED", "CommandError", "RefusedError", "RemoteError", "StandfastError", "ToolError",
-    "Unreachable", "die", "ending",
+    "Unreachable", "die", "ending", "reader_gone",
 ]  # fmt: skip
 INTERRUPTED = 130
 
@@ -81,7 +81,7 @@ def ending(command: str, again: str = "", closed: int = 1) -> Iterator[None]:
             raise
         _flush()
     except (StandfastError, OSError, KeyboardInterrupt) as error:
-        gone = isinstance(error, BrokenPipeError) and _reader_gone()
+        gone = isinstance(error, BrokenPipeError) and reader_gone()
         try:
             _flush()
         except OSError:  # Python's own flush at exit would fail too, and exit with 120
@@ -110,7 +110,7 @@ def _explained(error: BaseException) -> tuple[str, int]:
     return ("interrupted", INTERRUPTED) if isinstance(error, KeyboardInterrupt) else (str(error), 1)
 
 
-def _reader_gone() -> bool:
+def reader_gone() -> bool:
     """Whether stdout is a pipe without a reader. A socket raises BrokenPipeError too."""
     poll = select.poll()
     try:

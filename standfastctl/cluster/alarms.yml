@@ -135,7 +135,7 @@ late-CONSUMER:
   means: a consumer's oldest unread record is more than a minute old
   after: 5 min
   by: probe
-  do: "`standfastctl status` shows its state and lag; read `journalctl -u 'consumer-*'`"
+  do: "`standfastctl status` names the partition, offset and host; then read `standfastctl logs CONSUMER`"
 disk:
   means: a disk has less than 10% free, or a write to it fails or takes more than 30 s
   after: 10 s

@@ -32,3 +32,20 @@ standfastctl/queries/stalled.py:
     - why: A partition that was only behind still has to move after a step.
       text: "    if not offsets:\n        return []"
       becomes: "    return list(suspects)"
+
+standfastctl/cluster/status/late.py:
+  tests: [tasks/status/test_late]
+  without:
+    - why: A consumer that works off a backlog is not called stuck.
+      text: if at.host not in busy
+      becomes: if (name, at) in seen.stalled
+
+standfastctl/queries/journal.py:
+  tests: [tasks/monitoring/test_logs]
+  without:
+    - why: No journalctl stays behind on a host.
+      text: kill -KILL $reader;
+      becomes: sleep 25; kill -KILL $reader;
+    - why: A journal that is read again repeats no entry.
+      text: " or cursor in self._read"
+      becomes: ""

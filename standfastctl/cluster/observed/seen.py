@@ -386,7 +386,8 @@ class Snapshot:
     """All that was seen of a cluster at about `at` (Unix seconds, the controller's clock). Mappings
     are by machine, but `groups` is by consumer, and `ends` has the high watermarks by topic and
     partition. `unasked` says why a machine could not be asked. `by` is the machine that asked the
-    servers on behalf of a controller that has SSH only.
+    servers on behalf of a controller that has SSH only. `stalled` has the consumers' positions
+    that were then watched, and did not move.
     """
 
     at: float
@@ -401,6 +402,7 @@ class Snapshot:
     overrides: Mapping[str, OverridesSeen] = field(default_factory=dict)
     by: str = ""
     beside: Mapping[str, VoterSeen] = field(default_factory=dict)  # the voters of Cluster.beside
+    stalled: frozenset[tuple[str, Position]] = frozenset()
 
     def voters_of(self, cluster: Cluster, service: str) -> Mapping[str, VoterSeen]:
         """What the voters of one of `cluster.quorums` said."""

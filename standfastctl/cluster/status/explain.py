@@ -157,6 +157,7 @@ class Explain:
         shown = machine.units.get(unit, {})
         state, step = shown.get("ActiveState", "unknown"), self.steps.get((name, service))
         journal = f"journalctl -u {unit} on {{hosts}}"
+        journal = f"standfastctl logs {service}" if service in self.cluster.consumers else journal
         if not shown:
             return Down("is in an unknown state: systemd did not report it", "ssh {hosts}")
         if shown.get("LoadState") != "loaded":

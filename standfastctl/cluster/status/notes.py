@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from standfastctl.cluster.files.layout import DATA
@@ -267,6 +268,8 @@ def alarms(names: Iterable[str], seen: Snapshot) -> list[Cause]:
         text = last.sentence if len(last.sentence) <= SHOWN else f"{last.sentence[: SHOWN - 1]}…"
         of = f"-u {last.unit}" if last.unit else "-t standfast"
         where = f"journalctl -p crit {of} on {host}"
+        if consumer := re.fullmatch(r"consumer-(.+)\.service", last.unit):
+            where = f"standfastctl logs {consumer[1]}"
         found.append((last.at, Cause(f"{what}, {ago}: {text}", where, "full")))
     return [cause for _, cause in sorted(found, key=lambda of: -of[0])]
 

@@ -18,6 +18,7 @@ from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.settings import disk
 from standfastctl.cluster.settings.values import demand
+from standfastctl.cluster.status.late import LATE, Late, is_late, late
 
 PROMISED, WRITTEN = "promised", "written in the last day"
 ENDS = ("end", "stopped")
@@ -85,7 +86,7 @@ class Lag:
     """How far a consumer group is behind.
 
     `records` is None if the lag is unknown. Then `complaint` says why, or else the group is a
-    script that keeps its offsets outside Kafka.
+    script that keeps its offsets outside Kafka, or forgets to commit them.
     """
 
     records: int | None
@@ -93,6 +94,8 @@ class Lag:
     partitions: int = 0  # partitions left out of `records`, since their end offset is unknown
     complaint: str = ""
     dead_letters: int = 0  # put aside by its running processes since their start
+    late: tuple[Late, ...] = ()
+    never_committed: bool = False  # although it has run, and records have waited, for a minute
 
 
 @dataclass(frozen=True)
@@ -206,17 +209,19 @@ def lag(cluster: Cluster, name: str, seen: Snapshot) -> Lag:
     for topic in topics:
         ends, there = seen.ends.get(topic, {}), seen.topics.topics.get(topic)
         for partition, end in ends.items():
-            # Without a committed offset, a group begins at the log's start (auto.offset.reset).
-            records += max(0, end - group.committed.get(topic, {}).get(partition, 0))
+            records += max(0, end - group.offset(topic, partition))
         unknown += max(0, len(there.partitions) - len(ends)) if there else 0
-    if records and isinstance(consumer, Script) and not any(group.committed.values()):
-        return Lag(None, None)
+    runs = {host: process(of, f"consumer-{name}.service") for host, of in seen.machines.items()}
+    settled = any((one.uptime or 0) > LATE for one in runs.values())
+    never = settled and not group.commits and is_late(seen, group.waiting)
+    if records and isinstance(consumer, Script) and not group.commits:
+        return Lag(None, None, never_committed=never)
     seconds = None if group.waiting is None else max(0.0, seen.at - group.waiting)
-    unit = f"consumer-{name}.service"
-    ours = name in cluster.collectors
-    said = [process(machine, unit).said for machine in seen.machines.values()] if ours else []
-    dead = sum(int(found[1]) for line in said if (found := DEAD_LETTERS.search(line)))
-    return Lag(records, 0.0 if not records else seconds, unknown, dead_letters=dead)
+    said = {host: one.said for host, one in runs.items() if name in cluster.collectors}
+    dead = sum(int(found[1]) for line in said.values() if (found := DEAD_LETTERS.search(line)))
+    return Lag(
+        records, seconds if records else 0.0, unknown, "", dead, late(seen, name, said), never
+    )
 
 
 def last_roll(machines: Iterable[MachineSeen]) -> LastRoll | None:

@@ -8,23 +8,39 @@ in the log only.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from math import ceil
 
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.seen import GroupSeen, Snapshot
+from standfastctl.cluster.observed.seen import GroupSeen, Position, Snapshot
 from standfastctl.cluster.status.explain import Cause, Explain, State
+from standfastctl.cluster.status.late import LATE, STUCK
 from standfastctl.cluster.status.overview import Lag, lag, process
-from standfastctl.cluster.words import listed, places
+from standfastctl.cluster.words import listed, places, positions
 
-LATE = 60.0  # seconds that a record may wait before a consumer is called late
 FULL: State = "full"
 DEGRADED: State = "degraded"
 OFTEN, STEADY = 3, 30.0  # a crash loop: this many restarts, the last within these seconds
-STUCK = ("are stuck", "stand still")  # in a collector's status line; the second is older
 
 
 def consumers(cluster: Cluster, seen: Snapshot, explain: Explain) -> dict[str, list[Cause]]:
     """Return each consumer's causes, by name. A "degraded" cause keeps records unstored."""
     return {name: _consumer(cluster, seen, explain, name) for name in cluster.consumers}
+
+
+def suspects(cluster: Cluster, seen: Snapshot) -> list[tuple[str, Position]]:
+    """Return the late partitions that may be stuck, which only watching them can tell. A process
+    that has just started is left out unless it keeps crashing, as is a collector that reports its
+    own trouble.
+    """
+    found = []
+    for name in cluster.consumers:
+        for at in (at for at in lag(cluster, name, seen).late if not at.stuck):
+            if machine := seen.machines.get(at.host):
+                runs = process(machine, f"consumer-{name}.service")
+                waits = name in cluster.collectors and runs.said.startswith("waiting")
+                if ((runs.uptime or 0) > LATE or runs.restarts >= OFTEN) and not waits:
+                    found.append((name, at))
+    return found
 
 
 def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> list[Cause]:
@@ -41,54 +57,71 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
     found = [Cause(f"{c.what}{others}{_waits(behind)}", c.do, state) for c in causes]
     if often := explain.restarted(asked, name, unit):
         crashes = often.times >= OFTEN and often.ago < STEADY
-        found.append(Cause(often.what, often.do, DEGRADED if crashes else FULL))
-    said = {host: process(seen.machines[host], unit).said for host in asked}
-    ours = name in cluster.collectors  # a script's line may say anything
-    kept = _kept(name, unit, said, behind) if ours else []
-    if late and not (kept or down):
-        kept = [_late(name, unit, seen.groups[name], behind)]
-    return [*found, *kept, *_dead_letters(name, behind)]
+        found.append(Cause(often.what, _logs(name), DEGRADED if crashes else FULL))
+    # A script's line may say anything.
+    lines = asked if name in cluster.collectors else []
+    said = {host: process(seen.machines[host], unit).said for host in lines}
+    kept = _kept(name, said, behind)
+    if late and not kept and (behind.late or not down):
+        kept = [_late(name, seen.groups[name], behind)]
+    if behind.never_committed and name not in cluster.collectors:
+        kept.append(_never_committed(name, seen.groups[name]))
+    return [*found, *kept, *_dead_letters(cluster, name, behind)]
 
 
-def _kept(name: str, unit: str, said: Mapping[str, str], behind: Lag) -> list[Cause]:
-    """Find records that a collector says it cannot store. `said` has its status line by host."""
+def _logs(name: str) -> str:
+    return f"standfastctl logs {name}"
+
+
+def _kept(name: str, said: Mapping[str, str], behind: Lag) -> list[Cause]:
+    """Find stuck partitions, and a sink that is away. `said` has a collector's line by host."""
     found = []
-    if still := [host for host, line in said.items() if any(word in line for word in STUCK)]:
-        what = (
-            f"{name} on {listed(still)} is stuck on records that it can neither store nor "
-            "dead-letter"
-        )
-        found.append(Cause(what, f"journalctl -p crit -u {unit} on {still[0]} lists them"))
+    if stuck := [at for at in behind.late if at.stuck]:
+        # A traceback is logged at the first failure, which may be older than `logs` looks back.
+        hours = ceil((behind.seconds or 0) / 3600)
+        do = _logs(name) + (f" --since={hours}h" if hours > 1 else "")
+        found.append(Cause(f"{name} is stuck at {positions(stuck)}{_waits(behind)}", do))
+    named = {at.host for at in stuck}
+    if still := [host for host, line in said.items() if STUCK.search(line) and host not in named]:
+        found.append(Cause(f"{name} on {listed(still)} is stuck on a record", _logs(name)))
     if away := [host for host, line in said.items() if line.startswith("waiting")]:
         what = f"the consumer {name} is waiting for its sink on {listed(away)}{_waits(behind)}"
-        found.append(Cause(what, f"journalctl -u {unit} on {away[0]} shows why"))
+        found.append(Cause(what, _logs(name)))
     return found
 
 
-def _late(name: str, unit: str, group: GroupSeen, behind: Lag) -> Cause:
+def _late(name: str, group: GroupSeen, behind: Lag) -> Cause:
     if group.held:
         what = f"an open transaction on {places(group.held)} blocks {name}{_waits(behind)}"
-        do = (
-            f"standfastctl audit --collector {name} shows its first offset; stop its producer, or "
-            "abort it"
-        )
-        return Cause(what, do)
-    what = f"the consumer {name} is lagging{_waits(behind)}"
-    return Cause(what, f"journalctl -u {unit} on every host")
+        first = (Position(t, n, at) for t, of in group.held.items() for n, at in of.items())
+        return Cause(what, f"stop its producer, or abort it; it begins at {positions(first)}")
+    where = f" at {positions(behind.late)}" if behind.late else ""
+    return Cause(f"the consumer {name} is lagging{where}{_waits(behind)}", _logs(name))
 
 
-def _dead_letters(name: str, behind: Lag) -> list[Cause]:
+def _never_committed(name: str, group: GroupSeen) -> Cause:
+    """Return a note, not a fault: a script may keep its offsets outside Kafka."""
+    what = f"{name} has never committed an offset, although its topics have records"
+    if group.members == 0:
+        do = "use STANDFAST_NAME as its group.id, and commit its offsets there"
+        return Cause(f"{what}: no process has joined the group {name}", do, FULL)
+    why = (
+        "STANDFAST_CONSUMER sets enable.auto.offset.store=false, so commit() commits nothing "
+        "without store_offsets()"
+    )
+    do = f"call store_offsets(message) after each record; if it does already: {_logs(name)}"
+    return Cause(f"{what}. The likely reason: {why}", do, FULL)
+
+
+def _dead_letters(cluster: Cluster, name: str, behind: Lag) -> list[Cause]:
     if not behind.dead_letters:
         return []
     records = f"{behind.dead_letters:,} record{'s' if behind.dead_letters > 1 else ''}"
     what = f"{name} has dead-lettered {records} since it started"
-    return [
-        Cause(
-            what,
-            f"standfastctl audit --collector {name}; then standfastctl refill --dead-letters",
-            FULL,
-        )
-    ]
+    do = f"standfastctl audit --collector {name}; then standfastctl refill --dead-letters"
+    if name not in cluster.with_sinks:  # it has neither an audit nor a refill
+        do = f"read them in the topic {cluster.collectors[name].dead_letter}"
+    return [Cause(what, do, FULL)]
 
 
 def _waits(behind: Lag) -> str:

@@ -240,7 +240,7 @@ def behind(lag: Lag) -> tuple[Text, Text]:
     """A lag in two cells: records, seconds."""
     if lag.records is None:
         mark = UNKNOWN if lag.complaint else Text("-", QUIET)
-        return mark, mark
+        return Text("never committed", DOUBT) if lag.never_committed else mark, mark
     more = f" + ? in {lag.partitions}" if lag.partitions else ""
     seconds = UNKNOWN if lag.seconds is None else Text(f"{lag.seconds:.0f}")
     return Text(f"{lag.records:,}{more}", DOUBT if more else ""), seconds

@@ -13,7 +13,8 @@ With --json one object (with --watch one a line, every time):
                         in_sync, hosted, disk: {size, free, bytes_per_day, rate, days_left},
                         processes: {service: {unit, state, uptime, restarts, stale,
                                               said}}}}
-    groups      {name: {records, seconds, partitions, complaint, dead_letters}}
+    groups      {name: {records, seconds, partitions, complaint, dead_letters, never_committed,
+                        late: [{topic, partition, offset, host, since, records, stuck}]}}
     producers   {name: {address, unasked, up, relay: as a process,
                         spools: {topic: {feed, acknowledged, waiting, seconds, bytes, max_bytes,
                                          fill, set_aside, damaged}}}}
@@ -22,8 +23,8 @@ With --json one object (with --watch one a line, every time):
     not_staged  [{host, service}]: what a deploy has to stage; null as above
     unrendered  why nobody knows, ""
 
-cluster/status/overview.py and producers.py say what each key means; null is what could not be seen.
-Sizes are bytes, times seconds.
+cluster/status/overview.py, late.py and producers.py say what each key means; null is what could not
+be seen. Sizes are bytes, times seconds.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any, NoReturn
 
 from rich.console import Console
@@ -47,9 +48,10 @@ from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.roll.due import due, not_staged
 from standfastctl.cluster.status.overview import overview
 from standfastctl.cluster.status.producers import Producers, views, with_machines, with_producers
+from standfastctl.cluster.status.stored import suspects
 from standfastctl.cluster.status.verdict import verdict
 from standfastctl.errors import ending
-from standfastctl.queries import ask
+from standfastctl.queries import ask, stalled
 from standfastctl.queries.producers import begin
 from standfastctl.tasks.status.screen import Status, screen
 
@@ -108,7 +110,13 @@ def look(cluster: Cluster, sets: Sets, unrendered: str, wait: float = LONGEST) -
     producers = begin(cluster, sets, wait)
     nodes = {name: of for name, of in sets.items() if name not in cluster.producers}
     seen = snapshot(ask.everything(cluster, nodes, seconds=wait))
-    return judged(cluster, sets, unrendered, seen, producers())
+    found = judged(cluster, sets, unrendered, seen, relays := producers())
+    # In an outage the consumers stand still for a known reason, and the answer must not wait.
+    if found.verdict.state != "degraded" or time.time() + stalled.SECONDS > seen.at + wait:
+        return found
+    if still := stalled.stalled(cluster, suspects(cluster, seen), seen.by):
+        return judged(cluster, sets, unrendered, replace(seen, stalled=frozenset(still)), relays)
+    return found
 
 
 def judged(

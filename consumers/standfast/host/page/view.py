@@ -18,6 +18,7 @@ from standfast.host.page.sight import STATES, Advice, Config, Sight, subject
 from standfast.host.probe.asker import LEAST_FREE
 from standfast.host.probe.certificates import SOON
 from standfast.host.probe.cluster_alarms import LATE
+from standfast.supervision import some
 
 FRESH = 60.0  # seconds after which a probe's look counts no more
 DAY = 86_400.0
@@ -28,6 +29,10 @@ RUNGS = {
     "down": "Some or all writes fail.",
 }
 UNREACHABLE = "No machine is reporting. The cluster may be down, or unreachable from here."
+NEVER_COMMITTED = (
+    "has never committed an offset; with the settings of STANDFAST_CONSUMER, commit() commits "
+    "nothing without store_offsets()"
+)
 
 
 class Cell(NamedTuple):
@@ -52,6 +57,11 @@ def span(seconds: float) -> str:
 def utc(at: float, form: str = "%Y-%m-%d") -> str:
     """Unix seconds, written in UTC."""
     return time.strftime(form, time.gmtime(at))
+
+
+def _position(late: Sample) -> str:
+    where = f", on {host}" if (host := late.labels.get("machine")) else ""
+    return f"{late.labels['topic']}/{late.labels['partition']}, offset {late.value:.0f}{where}"
 
 
 class View:
@@ -114,7 +124,7 @@ class View:
         ):
             ago = span(self.sight.at - last.at)
             row = replace(row, means=f"{ago} ago{last.sentence.removeprefix(cause)}")
-        return replace(row, do=row.do.replace("UNIT", cause.partition("-")[2]))
+        return replace(row, do=re.sub("UNIT|CONSUMER", cause.partition("-")[2], row.do))
 
     def machines(self) -> Rows:
         """Return a row for each machine: broker, replicas in sync, leaders, voter, services."""
@@ -168,6 +178,22 @@ class View:
             return [runs, UNKNOWN, UNKNOWN]
         records = Cell(f"{self.most('consumer_lag_records', consumer=name):,.0f}")
         return [runs, records, Cell(span(late), "bad" if late > LATE else "")]
+
+    def late(self) -> Rows:
+        """Return a row for each consumer that is late or stuck, or has never committed."""
+        return {name: [cell] for name in self.config.consumers if (cell := self._late(name))}
+
+    def _late(self, name: str) -> Cell | None:
+        counts = self.all("collector_stuck_partitions", collector=name)
+        if not counts and self.most("consumer_never_committed", consumer=name):
+            return Cell(NEVER_COMMITTED, "warn")
+        late = self.all("consumer_late_offset", consumer=name)
+        late = [one for one in late if one.labels["host"] == late[0].labels["host"]]  # two report
+        stuck = [one for one in late if one.labels["state"] == "stuck"]
+        if not stuck and (hosts := [one.labels["host"] for one in counts if one.value]):
+            return Cell(f"stuck on {', '.join(hosts)}", "bad")  # its probe has yet to see where
+        where = some([_position(one) for one in stuck or late], 3, "; ")
+        return Cell(f"{'stuck' if stuck else 'lagging'} at {where}", "bad") if late else None
 
     def producers(self) -> Rows:
         """Return a row for each spool: its relay, the records that wait, the oldest one's age, its

@@ -8,10 +8,11 @@ from typing import Any
 
 from standfast.common.metrics.text import Sample, sample
 from standfast.common.servers.questions import Partition
-from standfast.host.probe.cluster_alarms import Seen
+from standfast.host.probe.cluster_alarms import LATE, Seen
 
 FULL, DEGRADED, LAST_STAND, DOWN = range(4)
 THROTTLES = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+LISTED = 10  # late partitions of one consumer
 Partitions = Mapping[str, Partition]
 
 
@@ -75,6 +76,24 @@ def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
             lag = sum(max(0, ends[topic][partition] - at) for topic, partition, at in read)
             yield sample("consumer_lag_records", lag, consumer=name)
             yield sample("consumer_lag_seconds", waits, consumer=name)
+
+
+def of_late(answer: Mapping[str, Any], before: Mapping[str, Any], now: float) -> Iterator[Sample]:
+    """Yield each group's late partitions, and whether it never commits. `before` is the previous
+    answer: a partition is stuck if nothing that is late on its host has moved since.
+    """
+    for name, group in answer.get("groups", {}).items():
+        if "complaint" in group:
+            continue
+        then = before.get("groups", {}).get(name, {})
+        late = [at for at in group.get("behind", ()) if now - (at["since"] or now) > LATE]
+        busy = {at["host"] for at in late if at not in then.get("behind", ())}
+        for at in sorted(late, key=lambda at: at["since"])[:LISTED]:
+            place = {"topic": at["topic"], "partition": at["partition"], "machine": at["host"]}
+            state = "stuck" if at["host"] and at["host"] not in busy else "lagging"
+            yield sample("consumer_late_offset", at["offset"], consumer=name, state=state, **place)
+        never = late and then.get("behind") and not any(group["committed"].values())
+        yield sample("consumer_never_committed", bool(never), consumer=name)
 
 
 def of_topics(answer: Mapping[str, Any]) -> Iterator[Sample]:

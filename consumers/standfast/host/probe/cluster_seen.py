@@ -46,6 +46,7 @@ class Cluster(Turns):
         self._waiting: Mapping[str, float | None] | None = None
         self._weak: list[str] | None = None
         self._asked = -GROUPS
+        self._answer: Mapping[str, Any] = {}
         self._before: Seen | None = None
 
     def turn(self, now: float) -> None:
@@ -63,6 +64,7 @@ class Cluster(Turns):
         to_end = self._states.told("late") or self._states.told("unsafe-topics")
         if not any(seen.brokers.values()) or (seen.rank() > 1 and not to_end):
             publish("stream", [])
+            self._answer = {}
             return seen  # other machines ask for the lag, unless this one has an alarm to end
         if time.monotonic() - self._asked >= GROUPS:
             self._asked = time.monotonic()
@@ -70,6 +72,8 @@ class Cluster(Turns):
             self._waiting = waiting(answer)
             self._weak = topic_faults.weak(self._host.created, self._host.ids.values(), answer)
             found = [*figures.of_consumers(answer, time.time()), *figures.of_topics(answer)]
+            found += figures.of_late(answer, self._answer, time.time())
+            self._answer = answer
             publish("stream", [*found, *figures.of_canaries(self._canaries(seen))])
         return replace(seen, waiting=self._waiting, weak=self._weak)
 

@@ -15,7 +15,7 @@ from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health import relay
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.settings.disk import LEAST_FREE
-from standfastctl.cluster.status import stored
+from standfastctl.cluster.status import late
 from tests.unit import snapshots_base as captured
 
 
@@ -55,5 +55,5 @@ def test_what_is_an_alarm_is_never_full_health(name: str) -> None:
 
 def test_they_draw_the_same_lines() -> None:
     assert asker.LEAST_FREE == LEAST_FREE
-    assert cluster_alarms.LATE == stored.LATE
+    assert cluster_alarms.LATE == late.LATE
     assert (relay_alarms.OLD, relay_alarms.FULL) == (relay.OLD, relay.FULL)

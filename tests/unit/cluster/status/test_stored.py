@@ -57,7 +57,7 @@ UNSTORED: dict[str, tuple[Callable[[dict[str, Any]], object], str]] = {
     ),
     "a stuck partition": (
         unit("kafka2", ARCHIVE, StatusText=line(still=1, new=7)),
-        "archive on kafka2 is stuck on records that it can neither store nor dead-letter",
+        "archive on kafka2 is stuck on a record",
     ),
     "records that wait for long": (
         late(75),
@@ -72,7 +72,7 @@ def test_the_first_line_does_not_say_full_where_records_are_not_stored(what: str
     found = changed("healthy", change)
     assert found.headline == "degraded: all partitions accept writes, but archive is falling behind"
     assert says in found.line
-    assert ARCHIVE in found.next
+    assert found.next == "standfastctl logs archive"
 
 
 def test_in_a_last_stand_the_first_line_says_as_well_what_is_not_stored() -> None:
@@ -121,7 +121,7 @@ def test_a_script_that_keeps_its_positions_elsewhere_is_never_late() -> None:
         }  # fmt: skip
 
     found = changed("healthy", read_on)
-    assert not [cause for cause in found.causes if "large-trades" in cause.what]
+    assert found.state == "full"
 
 
 def test_it_is_never_full_where_nobody_knows_for_how_long_records_wait() -> None:
