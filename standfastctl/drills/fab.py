@@ -107,11 +107,13 @@ class Running:
             self.kill()
 
 
-def fab(inventory: Path, *words: str, seconds: float = 900) -> Done:
-    """Run a task, and return what came of it; a user's mistake never gets a traceback."""
+def fab(inventory: Path, *words: str, seconds: float = 900, tracebacks: bool = False) -> Done:
+    """Run a task, and return what came of it. A user's mistake never gets a traceback; with
+    `tracebacks`, the task may show those of a consumer.
+    """
     with Running(inventory, *words) as running:
         done = running.end(seconds)
-    assert "Traceback" not in done.text, done.text
+    assert tracebacks or "Traceback" not in done.text, done.text
     return done
 
 

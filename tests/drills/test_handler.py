@@ -22,7 +22,7 @@ from standfast.feed.trades import trade
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.drills import faults, hosts
-from standfastctl.drills.fab import Running, fab, roll
+from standfastctl.drills.fab import fab, roll
 from standfastctl.drills.plan import Planned
 from standfastctl.drills.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
@@ -77,7 +77,9 @@ def test_a_bug_holds_one_partition_until_a_deploy_and_a_roll(ground):
     cluster, stream, sent = ground.cluster, ground.stream, []
     stream.caught_up()
     producer = connect.producer(cluster, {"acks": "all"})
-    producer.produce("trades", json.dumps(ODD), partition=2, on_delivery=lambda _, m: sent.append(m))
+    producer.produce(
+        "trades", json.dumps(ODD), partition=2, on_delivery=lambda _, m: sent.append(m)
+    )
     assert producer.flush(60) == 0
     offset = sent[0].offset()
 
@@ -90,7 +92,7 @@ def test_a_bug_holds_one_partition_until_a_deploy_and_a_roll(ground):
     assert "standfastctl logs billing" in wait_until(named, LONG, "status to name it", 5)["next"]
     before = stream.seen.positions("billing", "trades")
     print(fab(cluster.path, "status").text)
-    print(logged := went_well_with_tracebacks(cluster, "logs", "billing"))
+    print(logged := fab(cluster.path, "logs", "billing", tracebacks=True).text)
     assert "Traceback" in logged and "invalid literal for int()" in logged
     after = stream.seen.positions("billing", "trades")
     assert [number for number in after if after[number] == before[number]] == [2]
@@ -102,13 +104,6 @@ def test_a_bug_holds_one_partition_until_a_deploy_and_a_roll(ground):
     print(went_well(roll(cluster.path, "--only", "billing")).text)
     stream.caught_up()
     assert balances(cluster, "billing")["odd"] == 1000
-
-
-def went_well_with_tracebacks(cluster, *words):
-    with Running(cluster.path, *words) as running:
-        done = running.end(LONG)
-    assert done.code == 0, done.text
-    return done.text
 
 
 def test_the_handler_is_killed_100_times_and_the_control_25(ground):
