@@ -18,13 +18,14 @@ from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.connect.inventory import become_operator
 from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import roll
 from standfastctl.drills.outside import outside
 from standfastctl.drills.power import boot
 from standfastctl.drills.seen import Seen
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.common import MUCH, flowing, staged
+from tests.drills.common import LONGEST, MUCH, flowing, staged
 from tests.drills.migrations import destroy, lean_tree, on_kafka4, run, without_backups
 from tests.drills.programs import Programs, kafka_4
 from tests.drills.releases import checkout, deploy_with
@@ -70,8 +71,18 @@ class Life:
         self.run("migrate", "--finalize")
 
     def upgraded(self):
+        """Kafka 3.9 has no pre-vote. So while the quorum is mixed, a controller that starts slowly
+        causes elections, and the roll may stop at its gate. It is resumed once, as it advises.
+        """
         self.edited(on_kafka4(self.cluster.path))
-        self.rolled()
+        staged(self.cluster.path)
+        first = roll(self.cluster.path, seconds=LONGEST)
+        print(first.text, flush=True)
+        if first.code:
+            assert "run standfastctl roll to resume" in first.text
+            assert "rolled back" not in first.text
+            self.stream.healthy()
+            self.run("roll", "--yes")
         self.changed(controller__metadata_version="4.4")
         self.rolled()
 
@@ -128,7 +139,7 @@ def test_a_life_loses_no_record(born, tmp_path, figure):
     with outside():
         programs = Programs(tmp_path, kafka_4())
     with (
-        flowing(cluster, "life", MUCH, seed=SEED, package=root / "consumers") as stream,
+        flowing(cluster, "life", MUCH, thin=True, seed=SEED, package=root / "consumers") as stream,
         programs.living("old", "orders", JAVA_RATE) as java,
     ):
         life = Life(stream, random.Random(SEED))
