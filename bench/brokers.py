@@ -85,12 +85,13 @@ def brokers(
     only: Collection[str] = (),
     java: Collection[str] = (),
     native: bool = True,
+    own_settings: Mapping[str, str] | None = None,
 ) -> Iterator[Brokers]:
     """Run three brokers and one voter; each topic has three copies. Raises Overdue.
 
     `number` (0 to 9) tells clusters apart that run at once. `only`: Standfast gives these settings
     alone. `java` are further options, with {} for the broker's address. `native`: TLS is that of
-    the native crypto provider.
+    the native crypto provider. `own_settings` are the inventory's for the brokers.
     """
     folder /= f"cluster-{number}"
     whole = local(lab(), number)
@@ -106,6 +107,7 @@ def brokers(
         security=Security(folder / "authority", native_crypto=native) if tls else None,
         topics={**whole.topics, **own},
         consumers={"collector": whole.consumers["collector"]},
+        kafka=replace(whole.kafka, settings={**whole.kafka.settings, **(own_settings or {})}),
     )
     servers = Servers(folder)
     try:

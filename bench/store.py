@@ -16,17 +16,14 @@ import shutil
 import sqlite3
 import subprocess
 import sys
-import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
-import psycopg
 from confluent_kafka import TopicPartition
 
-from bench import contest, senders
+from bench import contest, senders, sinks
 from bench.brokers import Brokers, brokers, scratch
 from bench.contest import Figures
 from bench.senders import RATE
@@ -34,11 +31,10 @@ from standfast import clients
 from standfast.collector.collect.config import Config, load
 from standfastctl import connect
 from standfastctl.connect.inventory import become_operator
-from standfastctl.drills.wait import LONG, Ended, wait_until
+from standfastctl.drills.wait import LONG, Ended
 
 TOPIC, PARTITIONS, RECORDS, SIZE = "backlog", 6, 300_000, 200
 PLACES = [TopicPartition(TOPIC, number, 0) for number in range(PARTITIONS)]
-NOBODY = 65534  # PostgreSQL does not run as root
 BATCHES = "SELECT stored_at, count(*) FROM records GROUP BY 1 ORDER BY 1"
 
 
@@ -52,7 +48,7 @@ def main() -> int:
         connect.die("this needs PostgreSQL and kcat: sudo apt-get install postgresql kcat", code=2)
     with (
         scratch(gigabytes=3) as folder,
-        _postgresql(programs[-1].parent, folder.parent) as socket,
+        sinks.postgresql(programs[-1].parent, folder.parent) as socket,
         brokers(folder, 0, {TOPIC: (PARTITIONS, {})}) as source,
     ):
         senders.feed(source, TOPIC, RECORDS, SIZE, {})
@@ -70,26 +66,6 @@ def main() -> int:
         found = contest.hold(contestants, rounds, before=os.sync)
         contest.publish("store", found)
     return 0
-
-
-@contextmanager
-def _postgresql(programs: Path, parent: Path) -> Iterator[str]:
-    """The folder of the socket of a server with its own defaults: it flushes each commit."""
-    user = NOBODY if os.geteuid() == 0 else None
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as folder:
-        if user:
-            os.chown(folder, user, user)
-
-        def run(program: str, *arguments: str) -> None:
-            command = [programs / program, "-D", f"{folder}/data", *arguments]
-            subprocess.check_output(command, user=user, cwd=folder, timeout=LONG)
-
-        run("initdb", "-A", "trust", "-U", "bench", "--no-sync", "-E", "UTF8", "--locale=C")
-        run("pg_ctl", "-l", f"{folder}/log", "-o", f"-c listen_addresses= -k {folder}", "start")
-        try:
-            yield folder
-        finally:
-            run("pg_ctl", "-m", "immediate", "stop")
 
 
 class _Backlog:
@@ -113,41 +89,21 @@ class _Backlog:
         self.toml.write_text("".join(f"{key} = {json.dumps(v)}\n" for key, v in content.items()))
         return load(self.toml)
 
-    def sql(self, *statements: str) -> None:
-        login = {"host": self.socket, "user": "bench", "dbname": "postgres", "connect_timeout": 10}
-        deadline = f"-c statement_timeout={LONG:.0f}s"
-        with psycopg.connect(**login, options=deadline, autocommit=True) as database:
-            for statement in statements:
-                database.execute(statement)
-
     def collect(self, kind: str) -> Figures:
         """Timed from the first transaction to the last: the group's first wait is no storing."""
         config, log = self.config(kind, kind), self.folder / "collector.log"
         if kind == "postgresql":
-            self.sql("DROP SCHEMA public CASCADE", "CREATE SCHEMA public", "CHECKPOINT")
+            sinks.sql(
+                self.socket, "DROP SCHEMA public CASCADE", "CREATE SCHEMA public", "CHECKPOINT"
+            )
         command = [sys.executable, "-m", "standfast", "collect", self.toml]
-        with (
-            closing(clients.reader(config.group, self.bootstrap)) as group,
-            log.open("w") as out,
-            subprocess.Popen(command, stderr=out) as collector,
-        ):
-
-            def done() -> bool:
-                if collector.poll() is not None:
-                    raise Ended(f"the collector ended: {log.read_text()[-300:]}")
-                return sum(p.offset for p in group.committed(PLACES, timeout=LONG)) == RECORDS
-
-            try:
-                wait_until(done, LONG, "the collector to store all", every=0.5)
-                status = Path(f"/proc/{collector.pid}/status").read_text().split()
-            finally:
-                collector.kill()
+        with closing(clients.reader(config.group, self.bootstrap)) as group:
+            memory = sinks.consume(command, group, PLACES, RECORDS, log)
         with closing(config.open_sink(create=False)) as sink:
             times, counts = zip(*sink.rows(BATCHES), strict=True)
         if sum(counts) != RECORDS:
             raise Ended(f"{sink.name} holds {sum(counts)} of {RECORDS} records")
-        memory = int(status[status.index("VmHWM:") + 1]) / 1024
-        return {RATE: 1000 * sum(counts[:-1]) / (times[-1] - times[0]), "memory, MiB": memory}
+        return {RATE: 1000 * sum(counts[:-1]) / (times[-1] - times[0]), sinks.MEMORY: memory}
 
     def read(self) -> Figures:
         began, count = time.monotonic(), 0
@@ -160,9 +116,7 @@ class _Backlog:
             return _since(began)
 
     def kcat(self) -> Figures:
-        own, trusted = (f"{clients.identity()}/{name}" for name in (clients.OWN, clients.SERVERS))
-        settings = ["security.protocol=ssl", f"ssl.ca.location={trusted}", "check.crcs=true"]
-        settings += [f"ssl.certificate.location={own}", f"ssl.key.location={own}"]
+        settings = [*map("=".join, sinks.tls().items()), "check.crcs=true"]
         # With a full queue it would rest for a second.
         settings += [f"queued.min.messages={RECORDS}", "queued.max.messages.kbytes=1000000"]
         command = ["kcat", "-Cq", "-b", self.bootstrap[0], "-t", TOPIC, "-o0", f"-c{RECORDS}"]
@@ -185,9 +139,9 @@ class _Backlog:
 
     def load_postgresql(self) -> Figures:
         rows = f"'{self.socket}/rows' (FORMAT binary)"
-        self.sql(f"COPY records TO {rows}", "TRUNCATE records", "CHECKPOINT")
+        sinks.sql(self.socket, f"COPY records TO {rows}", "TRUNCATE records", "CHECKPOINT")
         began = time.monotonic()
-        self.sql(f"COPY records FROM {rows}")
+        sinks.sql(self.socket, f"COPY records FROM {rows}")
         return _since(began)
 
 

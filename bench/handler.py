@@ -1,0 +1,127 @@
+"""A handler against FastStream and Quix Streams: one INSERT into PostgreSQL for each record.
+
+    python -m bench.handler [--rounds 3]
+
+The feed fills a topic on three brokers with TLS. Each contestant reads it in one process, with
+Standfast's consumer settings, and commits one transaction for each batch through the same psycopg.
+Each runs twice: with an `execute` for each record, and with one `executemany` for each batch. Their
+code is in bench/inserts/. All of it runs on this machine.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import sys
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import TopicPartition
+
+from bench import contest, senders, sinks
+from bench.brokers import Brokers, brokers, scratch
+from bench.contest import Figures
+from standfast import clients
+from standfastctl import connect
+from standfastctl.archives.errors import BuildError
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills.wait import Ended
+from tests.servers import frameworks
+from tests.servers.security.conftest import QUICK
+
+TOPIC, PARTITIONS, RECORDS, SIZE = "backlog", 6, 40_000, 200
+BATCH = 5000  # records in a transaction, at most: what a deploy gives a handler
+PLACES = [TopicPartition(TOPIC, number) for number in range(PARTITIONS)]
+INSERTS = Path(__file__).with_name("inserts")
+FRAMEWORKS = {"FastStream": "faststream", "Quix Streams": "quixstreams"}
+# No key, so that a repeat shows as a row. now() is the start of the transaction.
+TABLE = """CREATE TABLE fills
+    (partition int, "offset" bigint, value bytea, began timestamptz DEFAULT now())"""
+COUNTS = 'SELECT count(*), count(DISTINCT (partition, "offset")) FROM fills'
+TRANSACTIONS = "SELECT began, count(*) FROM fills GROUP BY 1 ORDER BY 1"
+
+
+def main() -> int:
+    """Measure and publish. Returns 0; ends with 2 where a program is missing, with 1 where a
+    contestant fails or the table does not hold each record once.
+    """
+    rounds = contest.parser("handler", __doc__, rounds=3).parse_args().rounds
+    programs = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+    if not programs:
+        connect.die("this needs PostgreSQL: sudo apt-get install postgresql", code=2)
+    with scratch(gigabytes=2) as folder:
+        try:
+            paths = {name: frameworks.pythonpath(name, folder) for name in FRAMEWORKS.values()}
+        except BuildError as error:
+            connect.die(str(error), code=2)
+        with (
+            sinks.postgresql(programs[-1].parent, folder.parent) as socket,
+            brokers(folder, 0, {TOPIC: (PARTITIONS, {})}, own_settings=QUICK) as source,
+        ):
+            senders.feed(source, TOPIC, RECORDS, SIZE, {})
+            become_operator(source.cluster)
+            backlog, contestants = _Backlog(source, socket), {}
+            for how, many in ("execute", False), ("executemany", True):
+                ours = "a `@batch` handler" if many else "a handler"
+                contestants[f"{how}: {ours}"] = partial(backlog.handler, many)
+                for label, name in FRAMEWORKS.items():
+                    run = partial(backlog.framework, name, paths[name], many)
+                    contestants[f"{how}: {label}"] = run
+            contest.publish("handler", contest.hold(contestants, rounds, before=os.sync))
+    return 0
+
+
+class _Backlog:
+    """The contestants: each goes through all records once, as a new group."""
+
+    def __init__(self, source: Brokers, socket: str) -> None:
+        self.folder, self.socket = source.servers.folder, socket
+        self.bootstrap = source.cluster.bootstrap.split(",")
+
+    def handler(self, many: bool) -> Figures:
+        group, toml = secrets.token_hex(4), self.folder / "collector.toml"
+        (self.folder / group).mkdir()
+        content = {
+            "name": "bench", "group": group, "instance": "one", "topics": [TOPIC],
+            "dead_letter": "trades.dead-letter", "bootstrap": self.bootstrap,
+            "state": str(self.folder / group), "batch_records": BATCH,
+            "handler": "fills:many" if many else "fills:each", "handler_path": [str(INSERTS)],
+            "sink.kind": "postgresql", "sink.host": self.socket, "sink.database": "bench",
+            "sink.user": "bench",
+        }  # fmt: skip
+        toml.write_text("".join(f"{key} = {json.dumps(v)}\n" for key, v in content.items()))
+        return self._measure(["-m", "standfast", "collect", toml], group)
+
+    def framework(self, name: str, pythonpath: str, many: bool) -> Figures:
+        group, tls = secrets.token_hex(4), sinks.tls()
+        given = {
+            "bootstrap": self.bootstrap, "topic": TOPIC, "group": group, "batch": BATCH,
+            "settings": clients.default_settings("consumer") | tls, "tls": tls, "many": many,
+            "login": sinks.login(self.socket, "bench"),
+        }  # fmt: skip
+        arguments = [INSERTS / f"with_{name}.py", json.dumps(given)]
+        return self._measure(arguments, group, env={**os.environ, "PYTHONPATH": pythonpath})
+
+    def _measure(self, arguments: list[Any], group: str, **more: Any) -> Figures:
+        """Timed between the starts of two transactions, so over whole turns of reading, writing
+        and committing: from the first to the last but one, as the last may wait to be filled.
+        """
+        anew = ("DROP DATABASE IF EXISTS bench WITH (FORCE)", "CREATE DATABASE bench", "CHECKPOINT")
+        sinks.sql(self.socket, *anew)
+        sql = partial(sinks.sql, self.socket, database="bench")
+        sql(TABLE)
+        command, log = [sys.executable, *arguments], self.folder / "consumer.log"
+        with closing(clients.reader(group, self.bootstrap)) as reader:
+            memory = sinks.consume(command, reader, PLACES, RECORDS, log, cwd=self.folder, **more)
+        if (counted := sql(COUNTS)[0]) != (RECORDS, RECORDS):
+            raise Ended(f"the table has {counted[0]} rows of {counted[1]} records, not {RECORDS}")
+        starts, counts = zip(*sql(TRANSACTIONS)[:-1], strict=True)
+        rate = sum(counts[:-1]) / (starts[-1] - starts[0]).total_seconds()
+        return {senders.RATE: rate, sinks.MEMORY: memory}
+
+
+if __name__ == "__main__":
+    sys.exit(main())
