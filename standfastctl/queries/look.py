@@ -100,7 +100,8 @@ def files(folder: Path, secrets: list[str]) -> dict[str, Any]:
     """Describe a set's files. Secrets, files closed to others and those in .digests have no text.
     The last may be large: they are read only if their size or time has changed.
     """
-    found, known = {}, {}
+    found = {}
+    known: dict[str, Any] = {}
     with contextlib.suppress(ValueError):
         known = record(f"{folder}/.digests") or {}
     for path in sorted(p for p in folder.rglob("*") if p.is_file() and p != folder / ".digests"):

@@ -32,7 +32,7 @@ def suspects(cluster: Cluster, seen: Snapshot) -> list[tuple[str, Position]]:
     that has just started is left out unless it keeps crashing, as is a collector that reports its
     own trouble.
     """
-    found = []
+    found: list[tuple[str, Position]] = []
     for name in cluster.consumers:
         for at in (at for at in lag(cluster, name, seen).late if not at.stuck):
             if machine := seen.machines.get(at.host):

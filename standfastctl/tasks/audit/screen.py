@@ -14,9 +14,10 @@ from rich.text import Text
 from standfast.collector.audit.together import Audit, Opened, Partition
 from standfast.collector.collect.config import NO_SINK
 from standfast.ranges import Ranges
-from standfastctl import connect, resume
+from standfastctl import resume
 from standfastctl.cluster.model import Cluster, Handler
 from standfastctl.tasks.audit.spools import Spools
+from standfastctl.tasks.audit.timestamps import stored_at
 
 BUT_FOR_LETTERS = 3  # the exit code if dead letters and set-aside records are the only faults
 NAMED = 12  # ranges that are named one by one
@@ -268,9 +269,6 @@ def verdict(found: Found) -> str:
     return "nothing to judge: the log has no record of that time, or none at all"
 
 
-# --- the times of the missing records ---
-
-
 def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
     """Return the timestamps (Unix ms) of the first and last record of each missing range, for the
     first NAMED ranges.
@@ -278,24 +276,3 @@ def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
     ends = [pair for pair, _ in zip(part.missing, range(NAMED), strict=False)]
     known = stored_at(cluster, part.topic, part.number, sorted({n for pair in ends for n in pair}))
     return [[known.get(first), known.get(last)] for first, last in ends]
-
-
-def stored_at(cluster: Cluster, topic: str, number: int, offsets: Sequence[int]) -> dict[int, int]:
-    """Return the records' timestamps (Unix ms) by offset, without those that cannot be read."""
-    from confluent_kafka import KafkaException, TopicPartition
-
-    if not offsets:
-        return {}
-    found: dict[int, int] = {}
-    consumer = connect.consumer(cluster, "standfast-audit")
-    try:
-        for offset in offsets:
-            consumer.assign([TopicPartition(topic, number, offset)])
-            for message in consumer.consume(1, 5.0):
-                if message.error() is None and message.offset() == offset:
-                    found[offset] = message.timestamp()[1]
-    except KafkaException:
-        return found
-    finally:
-        consumer.close()
-    return found

@@ -18,6 +18,7 @@ from standfast.host.page.sight import Sight
 from standfast.host.timeline.events import merged
 from standfastctl import connect
 from standfastctl.cluster.files.layout import ALERTS, GUARDED, ROLLS, SETS
+from standfastctl.cluster.files.program import GONE
 from standfastctl.cluster.files.templating import as_yaml
 from standfastctl.cluster.inventory import strict_yaml
 from standfastctl.cluster.model import Cluster
@@ -49,7 +50,7 @@ ABOUT = f"""
 Begin with page.html, or with timeline.txt. status.json is from `standfastctl status --json`.
 Each machine's folder has the last {LINES:,} lines of its services (journal.log), the kernel's
 warnings, its settings (files.txt), the notes of rolls, guardian and alarms, and its metrics.
-{redact.GONE} stands where a secret was.
+{GONE} stands where a secret was.
 """
 
 

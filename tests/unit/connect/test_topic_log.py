@@ -1,6 +1,7 @@
 """A log is not read while a deposed leader could answer for it."""
 
 from argparse import Namespace
+from pathlib import Path
 
 import pytest
 
@@ -53,9 +54,11 @@ def test_it_stops_the_hosts_audits_too(waited, monkeypatch, topic):
 @pytest.mark.parametrize("command", [audit_command, refill_command])
 def test_a_host_asks_for_itself(waited, monkeypatch, command):
     config = Namespace(bootstrap=lab().bootstrap.split(","), topics=["trades"], dead_letter="dead")
+    config.sink = Namespace(kind="sqlite")
     monkeypatch.setattr(command, "load", lambda _: config)
+    options = Namespace(config=Path(), topic=None)
     with pytest.raises(Failure, match=r"which of them leads trades-0 .*standfastctl status"):
-        waited(lambda _: {"trades-0": 1}, lambda _: command.run(Namespace(config="", topic=None)))
+        waited(lambda _: {"trades-0": 1}, lambda _: command.run(options))
 
 
 def test_the_reader_is_made_once_it_has_heard_of_the_new_leader(waited):

@@ -134,7 +134,8 @@ class HandlerSink(PostgresSink):
             now = time.time_ns() // 1_000_000
             ours = {row[0] for row in self._execute(CLAIM, (now, *_arrays(records)))}
             taken = [record for record in records if record.id not in ours]
-            found = dict(self._execute(VERDICTS, _arrays(taken))) if taken else {}
+            rows = self._execute(VERDICTS, _arrays(taken)) if taken else []
+            found = {row[0]: row[1] for row in rows}
         if any(record.id not in found for record in taken):
             raise Raced(f"{self.name}: somebody deleted rows of the table handled meanwhile")
         return {key: reason or "" for key, reason in found.items()}

@@ -92,4 +92,5 @@ def test_a_consumer_with_the_name_of_a_folder_is_told_the_upgrade_step(tmp_path,
 
 def test_a_script_may_be_larger_than_an_inventory(tmp_path):
     (tmp_path / "large.py").write_text("#" * 400_000)
-    assert problems(tmp_path, "consumers: {mine: {files: [large.py]}}") == []
+    mine = "{command: [python3, large.py], files: [large.py]}"
+    assert problems(tmp_path, f"consumers: {{mine: {mine}}}") == []

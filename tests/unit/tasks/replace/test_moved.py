@@ -16,7 +16,9 @@ NEW = KRAFT.voter_addresses["kafka2"]
 SERVICES = {"kafka-controller": NEW, "kafka": NEW, "collector": NEW.replace("9093", "9092")}
 SETS = {
     name: [
-        SimpleNamespace(service=of, unit=f"{of}.service", fingerprint="new", files={"f": text})
+        SimpleNamespace(
+            service=of, unit=f"{of}.service", fingerprint="new", files={"f": text}, unread=()
+        )
         for of, text in SERVICES.items()
     ]
     for name in KRAFT.hosts

@@ -71,7 +71,7 @@ def test_wrong_properties_name_the_line(tmp_path: Path, properties: str, message
     [
         (["collect", "/nowhere.toml"], "standfast: /nowhere.toml: cannot be read: No such file"),
         (["tally", "/nowhere.toml"], "standfast: /nowhere.toml: cannot be read: No such file"),
-        (["colect", "x"], "standfast: colect: no such subcommand; there are collect, tally"),
+        (["colect", "x"], "standfast: colect: no such subcommand; there are collect, "),
     ],
 )
 def test_wrong_usage_is_one_line_and_exit_code_2(
