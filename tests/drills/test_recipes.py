@@ -40,6 +40,7 @@ def test_each_copies_the_topic_though_it_and_a_broker_are_killed(cluster, tmp_pa
     def read(topic):
         return {(one.key(), one.value()) for one in connect.topic_log(cluster, topic, LONG)}
 
-    assert len(sent := read("trades")) >= stream.acknowledged
+    sent = read("trades")
+    assert len(sent) >= stream.acknowledged
     for name in NAMES:
         wait_until(lambda name=name: read(name) == sent, LONG, f"{name} to copy it all", every=2)
