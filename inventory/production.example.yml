@@ -36,6 +36,7 @@ promise:
   outage_days: 7          # the longest outage to allow for: records age while the cluster is down
   bytes_per_day: 20GB     # all topics together, as one replica stores them
   disk: 500GB             # the file system under /var/lib/kafka on each host
+  hold_producers: true    # refuse writes while the disks are nearly full, so that no server stops
 
 # At least three hosts. Each runs a broker and the consumers, and a voter (a ZooKeeper server or a KRaft
 # controller) if it has a voter_id. Use IPv4 addresses, so that nothing depends on DNS. The ids never

@@ -574,9 +574,34 @@ def move_voter(_: Context, dry: bool = False, yes: bool = False) -> int:
     return move.main(dry, yes)
 
 
-@command(Group.MACHINES, {"yes": "do not ask before deleting data that was put aside"})
-def prune(_: Context, yes: bool = False, without: str = "") -> int:
-    """Free disk space: delete old configurations and archives, and data put aside."""
+@command(
+    Group.MACHINES,
+    {
+        "yes": "do not ask before deleting data that was put aside, or records",
+        "records": "delete the oldest records instead: --records=trades,quotes, or all",
+        "before": "those stored before this time or age (default: until a quarter is free)",
+        "unread": "also delete those that a group or a sink has not passed",
+    },
+)
+def prune(
+    _: Context,
+    yes: bool = False,
+    without: str = "",
+    records: str = "",
+    before: str = "",
+    unread: bool = False,
+) -> int:
+    """Free disk space: delete old configurations, data put aside, or old records.
+
+    With `--records` it shows them by topic and time, and asks. It also works with brokers that
+    crash on a full disk. Run it again to resume.
+    """
+    if records:
+        from standfastctl.tasks.space import records as oldest
+
+        return oldest.main(records, before, unread, yes)
+    if before or unread:
+        die("prune: --before and --unread need --records=TOPIC", code=2)
     from standfastctl.tasks.roll import prune
 
     return prune.main(yes)

@@ -137,10 +137,15 @@ late-CONSUMER:
   by: probe
   do: "`standfastctl status` names the partition, offset and host; then read `standfastctl logs CONSUMER`"
 disk:
-  means: a disk has less than 10% free, or a write to it fails or takes more than 30 s
+  means: a disk has less than 10% free, or a broker's has less than 20% and will be full within a day; or a write to it fails or takes more than 30 s
   after: 10 s
   by: probe
-  do: free some space, or use a larger disk
+  do: "`standfastctl status` names the topic that grows, and [the way out](operate/full-disks.md)"
+producers-held:
+  means: the brokers' disks are nearly full, so Kafka refuses all writes; spools keep their records, and other producers get errors
+  after: at once
+  by: probe
+  do: "`standfastctl status` names [the way out](operate/full-disks.md); writes resume by themselves once there is room"
 unsafe-topics:
   means: an application created a topic with too few replicas, with one on an unknown broker, or with another min ISR, flush or election setting than the brokers'; the probe checks each minute
   after: 10 s
@@ -364,7 +369,7 @@ disk-fills:
   means: a disk has less than 20% free, and at the rate of the last six hours it will be full within a day
   after: 5 min
   by: Prometheus
-  do: "`du -xh --max-depth=2 /` shows whether Kafka or something else is growing; `standfastctl prune` removes Standfast's old files"
+  do: "`standfastctl status` names the topic that grows, and [the way out](operate/full-disks.md)"
   rule: >-
     standfast_disk_free_bytes{$cluster} / standfast_disk_size_bytes{$cluster} < 0.2
     and predict_linear(standfast_disk_free_bytes{$cluster}[6h], 86400) < 0

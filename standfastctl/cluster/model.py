@@ -58,6 +58,7 @@ class Promise:
         fields.Size,
         Field(description="the size of the file system under /var/lib/kafka, such as 2TB"),
     ]
+    hold_producers: bool = True
 
 
 @dataclass(frozen=True)

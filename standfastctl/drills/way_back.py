@@ -126,4 +126,4 @@ class Operator:
             keys = (self.lab.plan.folder / "hostkeys" / f"{name}.pub" for name in self.destroyed)
             known = ",".join(fingerprint(key.read_text()) for key in keys)
             return ["--off", f"--key={known}"] if known else ["--off"]
-        return ["--yes"] if task in ("rescue", "restore", "authority") else []
+        return ["--yes"] if task in ("rescue", "restore", "authority", "prune") else []

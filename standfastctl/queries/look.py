@@ -38,6 +38,8 @@ CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this
 MEMBERSHIP = SETS / "membership.json"
 ALERTS = Path("/var/lib/standfast/alert/state.json")
 OLDER = "/var/lib/kafka/data/standfast-older"
+RESERVE = ".standfast-reserve"
+GROWTH = "/run/standfast/probe/growth.json"
 LOSSES = (
     "/var/lib/kafka/salvage/*/alarm",
     "/var/lib/kafka/truncations.log",
@@ -232,7 +234,7 @@ def disks(patterns: Iterable[str]) -> dict[str, Any]:
         used = recent = 0
         day_ago = time.time() - 86_400
         for place, _, names in os.walk(path):
-            for name in names:
+            for name in set(names) - {RESERVE}:
                 with contextlib.suppress(OSError):  # a segment that retention deletes just now
                     status = Path(place, name).stat()
                     used += status.st_blocks * 512
@@ -419,6 +421,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "alarms": alarms(),
         "losses": losses(),
         "older": text(OLDER),
+        "growth": record(GROWTH),
         "identities": identities(),
         "membership": text(MEMBERSHIP),
         "firewall": firewall(asked["firewall"]) if asked.get("firewall") else None,

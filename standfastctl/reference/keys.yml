@@ -41,6 +41,7 @@ Promise:
   outage_days: The longest outage to allow for; it is added to the retention. 0 needs `accept_risk`.
   bytes_per_day: The daily volume of all topics together, as one replica stores it.
   disk: The size of the file system under `/var/lib/kafka` on each host; the promised data must fit into 80% of it.
+  hold_producers: Whether [writes are refused](../operate/full-disks.md) while the disks are nearly full. It needs `security`.
 
 Host:
   address: The address at which the other machines and clients reach it.

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from confluent_kafka import KafkaError, Message, Producer
 
 AGAIN_SECONDS = 0.2  # what the client library gave back is sent again after so long
+DENIED_SECONDS = 2.0  # the same after a denial, as while the disks are nearly full: that lasts
 SETTLE_SECONDS = 10.0  # how long a stopped producer may take to answer for what is in flight
 ASK_SECONDS = 2.0  # for the brokers to tell the topic's limit
 STALE_SECONDS = 10.0  # a limit that is older is read again before it refuses a record
@@ -113,7 +114,7 @@ class Sender:
         self._reports: list[object] = []  # of this call of `serve`, for `Acknowledged`
         self._served = threading.Condition()
         self._on_delivery = self._delivered  # bound once, not for each record
-        self._again_at = self._settled_at = 0.0
+        self._again_at = self._settled_at = self._denied_until = 0.0
         self._broken = False  # the producer has stopped
         self._lock = threading.Lock()  # held while a record is handed to the producer
         self._held = Holdback(settings.get("partitioner", "consistent_random"))
@@ -218,6 +219,7 @@ class Sender:
             if not cause.fatal():
                 raise
             clients.log("feed").warning("a new producer is made: %s", cause.str())
+            self._note_denial(cause)
             self._stopped(SETTLE_SECONDS if cause.name() == "_GAPLESS_GUARANTEE" else 0.0)
         with self._served:
             reports, self._reports = self._reports, []
@@ -241,7 +243,8 @@ class Sender:
         now = time.monotonic()
         # A record in flight to another broker may be stored: sent again, it would be there twice.
         settling = self._broken and self._flying and now < self._settled_at
-        return bool(self._again or self._broken) and now >= self._again_at and not settling
+        early = now < max(self._again_at, self._denied_until)
+        return bool(self._again or self._broken) and not (early or settling)
 
     def resend(self) -> None:
         """Send what the library gave back, in order. Call it only when it is `due`."""
@@ -398,8 +401,13 @@ class Sender:
                 self._stopped(SETTLE_SECONDS)
             elif error.name() not in PURGED:
                 self.trouble = error.str()
+                self._note_denial(error)
                 clients.log("feed").warning("given back, to be sent again: %s", self.trouble)
         self._flying.pop(ticket, None)
+
+    def _note_denial(self, error: KafkaError) -> None:
+        if error.name().endswith("AUTHORIZATION_FAILED"):
+            self.trouble, self._denied_until = error.str(), time.monotonic() + DENIED_SECONDS
 
     def _stopped(self, patience: float) -> None:
         now = time.monotonic()

@@ -167,7 +167,7 @@ def free(what: str, seen: DiskSeen) -> list[Finding]:
             what,
             expected,
             now,
-            "free some space, use a larger disk, or lower promise.retention_days",
+            "standfastctl status names the way to free space; or use a larger disk",
         )
     ]
 

@@ -258,6 +258,16 @@ class DiskSeen:
 
 
 @dataclass(frozen=True)
+class GrowthSeen:
+    """What a host's probe says of the last minutes: when its broker's disk is full, if that is
+    within a day, and the topic that grows most, if one stands out.
+    """
+
+    forecast: str = ""
+    topic: str = ""
+
+
+@dataclass(frozen=True)
 class Listener:
     """A listening TCP socket; `address` "*" means all. `program` and `pid` are set if known."""
 
@@ -361,6 +371,7 @@ class MachineSeen:
     membership: str = ""  # its record of its cluster, for cluster.renewal.membership
     losses: tuple[str, ...] = ()  # its findings of lost records (standfast.host.salvage.findings)
     older: str = ""  # why its start gate keeps the broker's disk from leading
+    growth: GrowthSeen | None = None  # None where no probe measures it
 
     def set_of(self, service: str) -> SetSeen:
         """The sets of a service; an empty SetSeen where the machine has none."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from standfastctl.cluster import modes
-from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health import servers as health
 from standfastctl.cluster.health.created import REPAIR, weak
 from standfastctl.cluster.model import Cluster
@@ -16,10 +15,9 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.recovery.losses import members
 from standfastctl.cluster.recovery.under_way import last_stand, narrowed, survivor
 from standfastctl.cluster.renewal.certificates import ended
-from standfastctl.cluster.sizes import show_size
-from standfastctl.cluster.status import authority, losses
+from standfastctl.cluster.status import authority, losses, room
 from standfastctl.cluster.status.explain import Cause, Explain
-from standfastctl.cluster.status.overview import disk_view, lag
+from standfastctl.cluster.status.overview import lag
 from standfastctl.cluster.status.way_back import way_back
 from standfastctl.cluster.status.writes import Writes, lives
 from standfastctl.cluster.words import Places, few, listed, places
@@ -34,7 +32,7 @@ def causes(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explain) -
         *authority.causes(cluster, seen),
         *certificates(seen),
         *first,
-        *disks(cluster, seen, explain),
+        *room.causes(cluster, seen, explain),
         *quorum(cluster, seen, explain),
         *losses.causes(cluster, seen),
         *brokers(cluster, seen, explain),
@@ -59,28 +57,6 @@ def certificates(seen: Snapshot) -> list[Cause]:
         return []
     what = f"certificates have expired on {listed(sorted(there))}: TLS connections there fail"
     return [Cause(what, "standfastctl renew")]
-
-
-def disks(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
-    """Find disks that are missing or will soon be full: a broker stops on a full disk."""
-    found = []
-    for name in cluster.hosts:
-        machine = seen.machines.get(name)
-        if machine is None or name in explain.away:
-            continue
-        here = disk_view(cluster, machine)
-        if here is None:
-            found.append(
-                Cause(f"{DATA} does not exist on {name}", f"on {name}: is its disk mounted?")
-            )
-            continue
-        left = f"{show_size(here.free)} of {show_size(here.size)}"
-        if here.soon:
-            what = f"{name}'s disk has {left} left; its broker stops when the disk is full"
-            kept = f"delete no file of Kafka or {cluster.quorum.title}"
-            do = f"on {name}: du -xh --max-depth=2 /; free space, but {kept}"
-            found.append(Cause(what, do))
-    return found
 
 
 def quorum(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:

@@ -95,6 +95,7 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     lost, read = causes(cluster, seen, writes, explain), consumers(cluster, seen, explain)
     stored = (cause for of in read.values() for cause in of)
     found = (*lost, *stored, *notes(cluster, seen, explain, missing), *authority.notes(cluster))
+    lost = [cause for cause in lost if cause.state != "full"]
     if all(b.complaint for b in seen.brokers.values()):
         return Verdict("down", "all writes fail: no broker is reachable", found)
     if writes.stopped:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import sqlite3
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from standfast.collector.sinks.rows import Records, Row
 
 LOCKED_SECONDS = 3.0  # how long one attempt waits for another writer
+# What the sink leaves free: the host's broker and voter may share its disk, and stop on a full one.
+LEFT_SHARE, LEFT_MOST = 0.02, 1_000_000_000
 
 
 class SqliteSink(Sink):
@@ -100,6 +103,10 @@ class SqliteSink(Sink):
                 raise Unavailable(f"{self._path}: {error}") from error
 
     def _begin(self) -> None:
+        with suppress(OSError):  # SQLite says it better
+            disk = shutil.disk_usage(self._path.parent)
+            if disk.free < min(LEFT_SHARE * disk.total, LEFT_MOST):
+                raise Unavailable(f"{self._path}: its disk is nearly full")
         self._execute("BEGIN IMMEDIATE", ())
 
     def _commit(self) -> None:

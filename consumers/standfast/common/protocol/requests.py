@@ -41,6 +41,8 @@ class Api(IntEnum):
     API_VERSIONS = 18
     OFFSET_FOR_LEADER_EPOCH = 23
     DESCRIBE_ACLS = 29
+    CREATE_ACLS = 30
+    DELETE_ACLS = 31
     DESCRIBE_CONFIGS = 32
     DESCRIBE_LOG_DIRS = 35
     ELECT_LEADERS = 43
@@ -141,9 +143,30 @@ def describe_acls() -> Request:
     return Request(Api.DESCRIBE_ACLS, 1, ANY + NULL_TEXT + ANY + 2 * NULL_TEXT + ANY + ANY)
 
 
-def describe_log_dirs() -> Request:
-    """Every replica on the broker that is asked."""
-    return Request(Api.DESCRIBE_LOG_DIRS, 4, TAGS + COMPACT_NULL + TAGS)
+def describe_write_denial(principal: str) -> Request:
+    """The ACL that denies a principal to write to any topic."""
+    return Request(Api.DESCRIBE_ACLS, 1, _write_denial(principal))
+
+
+def create_write_denials(principals: Iterable[str]) -> Request:
+    """Such an ACL for each principal."""
+    return Request(Api.CREATE_ACLS, 1, _array(map(_write_denial, principals)))
+
+
+def delete_write_denial(principal: str) -> Request:
+    """Exactly that ACL."""
+    return Request(Api.DELETE_ACLS, 1, _array([_write_denial(principal)]))
+
+
+def _write_denial(principal: str) -> bytes:
+    topic, literal, write, deny = b"\2", b"\3", b"\4", b"\2"
+    return topic + _text("*") + literal + _text(principal) + _text("*") + write + deny
+
+
+def describe_log_dirs(replicas: bool = True) -> Request:
+    """The disk of the broker that is asked, with every replica on it or with none."""
+    topics = COMPACT_NULL if replicas else _compact_array([])
+    return Request(Api.DESCRIBE_LOG_DIRS, 4, TAGS + topics + TAGS)
 
 
 def incremental_alter_configs(broker: int, delete: Iterable[str]) -> Request:

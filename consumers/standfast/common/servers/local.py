@@ -63,6 +63,7 @@ class Host:
     sizes: Mapping[str, Size] = field(default_factory=dict)
     metadata: str = "zookeeper"
     controllers: tuple[str, ...] = ()
+    hold_producers: bool = False  # while the disks are nearly full
 
     def named(self, address: str) -> str:
         """Return a voter's "host:port" with its id in front, if it has one."""

@@ -74,9 +74,9 @@ def under_way(brokers: Sequence[str]) -> dict[Place, Reassignment]:
     return found
 
 
-def disk(broker: str) -> Disk:
+def disk(broker: str, seconds: float = SECONDS, replicas: bool = True) -> Disk:
     """What lies on one broker's disk; copies that are being filled count with what they have."""
-    read = Answer(questions.kafka_answer(broker, requests.describe_log_dirs(), SECONDS))
+    read = Answer(questions.kafka_answer(broker, requests.describe_log_dirs(replicas), seconds))
     read.skip(1 + 4)  # further fields, how long it was throttled
     complain(read.number("h"), "")
     size, free, copies = 0, 0, dict[Place, int]()
@@ -92,6 +92,14 @@ def disk(broker: str) -> Disk:
         size, free = size + read.number("q"), free + read.number("q")
         read.skip(1)
     return Disk(size, free, copies)
+
+
+def free_share(broker: str, seconds: float) -> float:
+    """The share of one broker's disk that is free."""
+    found = disk(broker, seconds, replicas=False)
+    if found.size <= 0:
+        raise ConnectionError(f"{broker} does not know the size of its disk")
+    return found.free / found.size
 
 
 def _controller(brokers: Sequence[str], request: requests.Request) -> Answer:

@@ -44,7 +44,7 @@ QUICK = (  # the tool prints its errors itself, so Log4j need not be set up
 TOOL = 120.0  # seconds for Kafka's tool
 STAGE = ".format"  # in the data directory, which may be a file system of its own
 # No data: a file system's own folder, the probe's test file, and what an interrupted format leaves.
-HARMLESS = ("lost+found", ".standfast-probe", f".{META}.new", STAGE)
+HARMLESS = ("lost+found", ".standfast-probe", ".standfast-reserve", f".{META}.new", STAGE)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

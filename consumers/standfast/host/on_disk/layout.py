@@ -5,6 +5,7 @@ from pathlib import Path
 SETS = Path("/etc/standfast")
 RUN = Path("/run/standfast")
 DATA = Path("/var/lib/kafka/data")
+RESERVE = DATA / ".standfast-reserve"  # takes up room, which `standfastctl prune` can give up
 ZOOKEEPER = Path("/var/lib/zookeeper")
 CONTROLLER = Path("/var/lib/kafka-controller")
 CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this

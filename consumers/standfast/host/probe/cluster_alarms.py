@@ -35,6 +35,7 @@ class Seen:
     seconds this machine's clock may be wrong. `weak`: the applications' unsafe topics.
     `outgrown`: the inventory's sizes that this machine's replicas exceed. Both are None if unknown.
     `title` names the kind of voters. `unlisted`: brokers that answer, and that no other one lists.
+    `held`: whether producers are held back; None if unknown.
     """
 
     me: str
@@ -49,6 +50,7 @@ class Seen:
     outgrown: Sequence[str] | None = None
     title: str = "ZooKeeper"
     unlisted: tuple[str, ...] = ()
+    held: bool | None = None
 
     def rank(self) -> int:
         """Return how many machines that answer come before this one."""
@@ -133,6 +135,12 @@ def disk(seen: Seen) -> Found:
     return {"disk": "; ".join(seen.disks)} if seen.disks else {}
 
 
+def held(seen: Seen) -> Found:
+    """Producers that may not write, because the disks are nearly full."""
+    what = "the disks are nearly full, so Kafka refuses all writes; next: standfastctl status"
+    return None if seen.held is None else {"producers-held": what} if seen.held else {}
+
+
 def weak(seen: Seen) -> Found:
     """Topics that an application created so that they could lose records, or stop taking them."""
     if seen.weak is None:
@@ -183,6 +191,7 @@ STATES = (
     State("unsafe-topics", 10, True, weak),
     State("outgrown", 600, False, outgrown),
     State("disk", 10, False, disk),
+    State("producers-held", 0, True, held),
     State("clock", 600, False, clock),
 )
 

@@ -37,11 +37,16 @@ UNSYNCHRONISED = 0x40  # STA_UNSYNC
 
 
 class Cluster(Turns):
-    """Looks every ten seconds. `disks` returns what is wrong with this machine's disks."""
+    """Looks every ten seconds. `disks` returns what is wrong with this machine's disks, and `held`
+    whether producers are held back.
+    """
 
-    def __init__(self, host: Host, disks: Callable[[], Sequence[str]]) -> None:
+    def __init__(
+        self, host: Host, disks: Callable[[], Sequence[str]],
+        held: Callable[[], bool | None] = lambda: None,
+    ) -> None:  # fmt: skip
         super().__init__("the watch", EVERY)
-        self._host, self._disks = host, disks
+        self._host, self._disks, self._held = host, disks, held
         self._states = States(told(ALERTS))
         self._waiting: Mapping[str, float | None] | None = None
         self._weak: list[str] | None = None
@@ -96,6 +101,7 @@ class Cluster(Turns):
             partitions=partitions if len(brokers) > 1 and not lowered else None,
             min_isr=host.min_isr,
             disks=tuple(self._disks()),
+            held=self._held(),
             clock=clock(),
             outgrown=outgrown(host) if host.name in brokers else None,
             title=quorum.TITLE,

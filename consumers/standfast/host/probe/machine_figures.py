@@ -18,7 +18,7 @@ from pathlib import Path
 from standfast.common.metrics.text import Sample, parsed, publish, sample
 from standfast.common.servers.local import Host, Server
 from standfast.host.ensemble.ensemble import RECORD
-from standfast.host.on_disk.layout import NARROWED, SETS
+from standfast.host.on_disk.layout import NARROWED, RESERVE, SETS
 from standfast.host.probe import process
 from standfast.host.probe.turns import Turns
 from standfast.host.timeline.journals import happened
@@ -123,7 +123,7 @@ def of_data(server: Server) -> Iterator[Sample]:
     """Yield the bytes that a server's data use: in all, and in files written within a day."""
     used, recent, day_ago = 0, 0, time.time() - 24 * HOUR
     for place, _, names in (step for top in server.directories for step in os.walk(top)):
-        for name in names:
+        for name in set(names) - {RESERVE.name}:
             with suppress(OSError):  # a segment that retention deletes just now
                 status = Path(place, name).lstat()
                 used += status.st_blocks * 512

@@ -33,6 +33,7 @@ from standfast.host.probe.cluster_seen import Cluster
 from standfast.host.probe.decide import PATIENCE, Action, History, Process, decide
 from standfast.host.probe.machine_figures import Machine
 from standfast.host.probe.restarts import Rounds
+from standfast.host.probe.space import Space
 from standfast.host.probe.turns import Turns
 from standfast.supervision import Stop, Watchdog, alarm, notify, over, say
 
@@ -195,10 +196,17 @@ def watch(
         for server in host.servers.values()
     ]
     threads = [thread for one in watches for thread in one.threads()]
+    space = Space(host, path.with_name("growth.json")) if "kafka" in host.servers else None
+
+    def disks() -> list[str]:
+        found = [trouble for one in watches for trouble in one.disks(time.monotonic())]
+        return [space.warning, *found] if space and space.warning else found
+
     threads += [
         Rounds(host.units),
         Machine(host),
-        Cluster(host, lambda: [t for one in watches for t in one.disks(time.monotonic())]),
+        Cluster(host, disks, lambda: space.held if space else None),
+        *([space] if space else []),
         *by_mode(host, watches),
     ]
     for thread in threads:

@@ -190,6 +190,12 @@ sections:
           A new segment each day at the latest. Only whole segments expire, so smaller ones are
           deleted closer to their time, and less is recovered after a power cut.
         safe: {between: [3600000, 604800000], why: "smaller segments are thousands of open files, larger ones are kept long past their time and take long to recover"}
+      - name: log.retention.check.interval.ms
+        value: 30000
+        reason: >-
+          Segments leave the disk only at this check, also after `standfastctl prune --records`. The
+          default would keep producers waiting for up to five minutes.
+        safe: {between: [10000, 3600000], why: "old records would stay until the disk is full"}
       - name: offsets.retention.minutes
         value: "{offsets_retention_minutes}"
         reason: >-
@@ -563,8 +569,6 @@ also_checked:
     safe: {at_least: 100, why: "a consumer that comes back could find its group full"}
   - name: log.cleaner.enable
     safe: {equals: "true", why: "the groups' positions would grow for ever, and be read whole at each change of their leader"}
-  - name: log.retention.check.interval.ms
-    safe: {between: [10000, 3600000], why: "old records would stay until the disk is full"}
   - name: log.segment.bytes
     safe: {at_least: 10485760, why: "thousands of open files, and a start that reads them all"}
   - name: message.max.bytes

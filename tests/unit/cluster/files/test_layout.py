@@ -14,6 +14,7 @@ from standfastctl.cluster.settings.values import producer_settings
 from standfastctl.queries import look, shown
 from standfastctl.tasks.maintenance import needs
 from standfastctl.tasks.roll import left
+from standfastctl.tasks.space import segments
 from tests.unit import verify_base
 
 
@@ -46,4 +47,6 @@ def test_a_look_at_a_machine_reads_what_lies_there() -> None:
     assert f"{layout.DATA}/{stamp.OLDER}" == look.OLDER
     kept = f"{layout.KAFKA}/{store.FOLDER}/*/{store.ALARM}"
     assert (kept, layout.TRUNCATIONS, layout.ROLLBACK) == look.LOSSES
+    assert (look.GROWTH, f"{layout.DATA}/{look.RESERVE}") == (layout.GROWTH, layout.RESERVE)
+    assert segments.RESERVE == look.RESERVE
     assert look.ENSEMBLE.startswith(f"{layout.NARROWED}/")

@@ -10,6 +10,7 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -300,6 +301,7 @@ def test_a_dead_letter_that_is_brought_back_is_one_no_more(sink: SqliteSink) -> 
 CHILD = """
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 sys.path[:0] = {paths!r}
 from sinks_base import record
 from standfast.collector.sinks.sqlite import SqliteSink
@@ -335,3 +337,11 @@ def test_a_kill_at_any_instant_leaves_whole_batches_and_all_that_was_promised(
 def test_a_sink_that_fails_under_a_reader_is_unavailable(sink: SqliteSink) -> None:
     with pytest.raises(Unavailable, match="no such table"):
         list(sink.rows("SELECT * FROM gone"))
+
+
+def test_a_sink_leaves_the_last_of_its_disk_to_the_servers(sink: SqliteSink, monkeypatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(total=10**10, free=10**8))
+        with pytest.raises(Unavailable, match="nearly full"):
+            sink.write([record(0, b"first")])
+    assert sink.write([record(0, b"first")]).new == 1

@@ -1,0 +1,1 @@
+"""`prune --records`: the way out of disks that Kafka has filled."""

@@ -1,0 +1,102 @@
+"""What `prune --records` does to the brokers: start them on a full disk, and have them delete."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from standfast.common.servers import hold, questions
+from standfast.common.servers.ask_kafka import words
+from standfast.supervision import turns
+from standfastctl import connect
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.maintenance.oldest import Cuts, Disk, Place
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.system.shell import python
+from standfastctl.cluster.words import listed
+from standfastctl.tasks import read_from, split
+
+SEGMENTS = Path(__file__).with_name("segments.py")
+FULL = 0.01  # the free share of a disk below which its broker cannot be relied on
+STARTING = 180.0  # seconds for the brokers to serve again
+ANSWER = 10.0
+
+
+def disks(cluster: Cluster, names: Iterable[str], *action: str) -> dict[str, Disk]:
+    """Run segments.py on hosts, and return their disks. Says which hosts fail, and omits them."""
+    line = python("-c", SEGMENTS.read_text(), DATA, *action)
+    found, wrong = split(connect.each(names, lambda n: read_from(cluster, n, line, Disk.of, 300)))
+    for why in wrong.values():
+        print(f"skipped: {why}", flush=True)
+    return found
+
+
+def revive(cluster: Cluster, seen: Mapping[str, Disk]) -> None:
+    """Give up the reserve on each full disk, and wait until its broker, which systemd keeps
+    restarting, has joined the others. Producers are held back as soon as any broker answers.
+    """
+    full = [name for name, disk in seen.items() if disk.reserve and disk.free < FULL * disk.size]
+    if not full:
+        return
+    print(f"giving up the reserve on {listed(full)}, and waiting for the brokers", flush=True)
+    now = {**seen, **disks(cluster, full, "release")}
+    shares = [now[n].free / now[n].size if n in now else None for n in cluster.hosts]
+    unheld = cluster.tls and hold.is_due(shares, held=False)
+    for _ in turns(STARTING, 0.25):
+        up = serving(cluster, seen)
+        with suppress(OSError):
+            if up and unheld:
+                hold.begin([cluster.brokers[name] for name in up])
+                unheld = False
+            if up >= set(full) and not unheld:
+                every = questions.kafka_partitions(cluster.brokers[full[0]], ANSWER).values()
+                if every and all(one.leader >= 0 for one in every):
+                    return
+
+
+def serving(cluster: Cluster, names: Iterable[str]) -> set[str]:
+    """Return the hosts whose broker answers, and counts itself among the live ones."""
+    said = questions.each(questions.kafka_metadata, {n: cluster.brokers[n] for n in names}, 3)
+    return {name for name, view in said.items() if cluster.hosts[name].broker_id in view.brokers}
+
+
+def starts(cluster: Cluster, places: Collection[Place]) -> Cuts:
+    """Return the first offset of those partitions whose leader answers."""
+    from confluent_kafka import KafkaException, TopicPartition
+    from confluent_kafka.admin import OffsetSpec
+
+    admin, found = connect.admin(cluster), {}
+    first = OffsetSpec.earliest()  # type: ignore[no-untyped-call]
+    asked = {TopicPartition(*place): first for place in places}
+    for at, answer in admin.list_offsets(asked, request_timeout=ANSWER).items() if asked else ():
+        with suppress(KafkaException, TimeoutError):
+            found[at.topic, at.partition] = answer.result(ANSWER + 1).offset
+    return found
+
+
+def delete(cluster: Cluster, cuts: Cuts) -> str:
+    """Move the start of these partitions' logs. Returns why that failed for one, or ""."""
+    from confluent_kafka import KafkaException, TopicPartition
+
+    admin, why, until = connect.admin(cluster), "", time.monotonic() + 4 * ANSWER
+    asked = [TopicPartition(*place, offset) for place, offset in cuts.items()]
+    for at, answer in admin.delete_records(asked, request_timeout=3 * ANSWER).items():
+        try:
+            answer.result(max(0, until - time.monotonic()))
+        except (KafkaException, TimeoutError) as error:
+            why = f"{at.topic}/{at.partition}: {words(error)}"
+    return why
+
+
+def trim(cluster: Cluster, seen: Mapping[str, Disk], cuts: Cuts) -> None:
+    """Delete the segments below the cuts from the disks whose broker cannot do it itself."""
+    up = serving(cluster, seen)
+    for name, disk in seen.items():
+        crippled = disk.free < (FULL if name in up else hold.LEAST_FREE) * disk.size
+        if crippled and (disk.freed(cuts) or disk.freeing):
+            print(f"{name}: stopping its broker to delete the segments", flush=True)
+            own = {f"{at[0]}-{at[1]}": cuts[at] for at in disk.replicas if cuts.get(at)}
+            disks(cluster, [name], "trim", json.dumps(own))

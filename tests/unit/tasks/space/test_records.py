@@ -1,0 +1,164 @@
+"""`prune --records` on folders that stand for the hosts' disks, with brokers that are up or not."""
+
+import json
+import struct
+from contextlib import nullcontext
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from standfast.errors import UserError
+from standfast.ranges import Ranges
+from standfastctl.cluster.maintenance.oldest import Disk
+from standfastctl.cluster.model import Application
+from standfastctl.tasks.space import brokers, readers, records, segments
+from tests.unit import verify_base
+
+LAB = verify_base.lab()
+SIZE, HOUR = 10_000, 3_600_000
+READ = {name: {("trades", 0): 1000} for name in LAB.consumers}
+
+
+class Hosts:
+    """trades/0 fills each disk: segments of 100 records and 1,000 bytes, one an hour."""
+
+    def __init__(self, folder, patch):
+        self.folder, self.up, self.start, self.groups = folder, set(LAB.hosts), 0, dict(READ)
+        self.missing, self.unasked, self.stopped = Ranges(), {}, []
+        for name in LAB.hosts:
+            self.fill(name, 100)
+        patch.setattr(records.connect, "begin", lambda _: LAB)
+        patch.setattr(records, "Lock", lambda *_: nullcontext(SimpleNamespace(keep=list)))
+        patch.setattr(records.questions, "machines_that_answer", lambda at, _: at)
+        patch.setattr(records.ask, "topics", lambda _: {"complaint": "not asked"})
+        patch.setattr(segments, "systemctl", lambda *_, **__: None)
+        patch.setattr(brokers, "disks", self.disks)
+        patch.setattr(brokers, "serving", lambda _, names: self.up & set(names))
+        patch.setattr(brokers, "starts", lambda _, places: dict.fromkeys(places, self.start))
+        patch.setattr(brokers, "delete", self.delete)
+        patch.setattr(readers, "_groups", lambda *_: self.groups)
+        patch.setattr(readers.audit, "ask", self.audit)
+
+    def fill(self, name, length, high=950):
+        replica = self.folder / name / "trades-0"
+        replica.mkdir(parents=True, exist_ok=True)
+        for old in replica.iterdir():
+            old.unlink()
+        for first in range(0, 1000, length):
+            (replica / f"{first:020}.log").write_bytes(bytes(10 * min(length, 1000 - first)))
+            stored = struct.pack(">qi", (first + length) * HOUR // 100, 0)
+            (replica / f"{first:020}.timeindex").write_bytes(stored)
+        (replica.parent / "replication-offset-checkpoint").write_text(f"0\n1\ntrades 0 {high}\n")
+
+    def disks(self, _, names, *action):
+        found = {}
+        for name in names:
+            if action:
+                self.stopped.append(name)
+                segments.trim(self.folder / name, json.loads(action[1]))
+            used = sum(path.stat().st_size for path in (self.folder / name).glob("*/*.log"))
+            found[name] = replace(
+                Disk.of(segments.look(self.folder / name)), size=SIZE, free=SIZE - used
+            )
+        return found
+
+    def delete(self, _, cuts):
+        self.start = cuts["trades", 0]
+        for name in self.up:
+            segments.trim(self.folder / name, {"trades-0": self.start})
+        return ""
+
+    def audit(self, *_):
+        lacks = {"missing": self.missing, "displaced": Ranges(), "cut": Ranges()}
+        part = SimpleNamespace(number=0, complaint="", **lacks)
+        return SimpleNamespace(partitions=[part], unasked=self.unasked)
+
+    def firsts(self):
+        return [int(segments.logs(self.folder / name / "trades-0")[0].stem) for name in LAB.hosts]
+
+
+@pytest.fixture
+def hosts(tmp_path, monkeypatch):
+    return Hosts(tmp_path, monkeypatch)
+
+
+def prune(before="", unread=False, yes=True):
+    try:
+        return records.main("trades", before, unread, yes)
+    except SystemExit as end:
+        return end.code
+
+
+def test_it_deletes_no_more_than_a_quarter_needs_and_a_second_run_nothing(hosts, capsys):
+    assert (prune(), hosts.firsts(), hosts.stopped) == (0, [300] * 3, [])
+    assert "kafka1: 0% free, afterwards 30%" in capsys.readouterr().out
+    assert (prune(), hosts.firsts()) == (0, [300] * 3)
+    assert "no record is to be deleted" in capsys.readouterr().out
+
+
+def test_a_time_spares_the_segment_with_later_records(hosts):
+    assert (prune("1970-01-01T05:30Z"), hosts.firsts()) == (0, [500] * 3)
+
+
+def test_records_that_are_not_committed_stay(hosts):
+    for name in LAB.hosts:
+        hosts.fill(name, 100, high=450)
+    assert (prune("1m"), hosts.firsts()) == (0, [400] * 3)
+
+
+@pytest.mark.parametrize(
+    ("state", "first", "why"),
+    [
+        ({"groups": READ | {"own": {("trades", 0): 199}}}, 100, "own has not read them"),
+        ({"groups": {**READ, "archive": {}}}, 0, "archive has not read them"),
+        ({"missing": Ranges([(150, 150)])}, 100, "the sink of archive lacks some"),
+        ({"unasked": {"kafka2": "is off"}}, 0, "the sink of archive could not be audited"),
+        ({"up": set()}, 0, "no broker is up"),
+    ],
+)
+def test_unread_records_need_their_own_consent(hosts, capsys, state, first, why):
+    vars(hosts).update(state)
+    assert (prune(), hosts.firsts()) == (1, [first] * 3)
+    said = capsys.readouterr()
+    assert f"keep: {why}" in said.out and "let the readers catch up" in said.err
+    assert (prune(unread=True), hosts.firsts()) == (0, [300] * 3)
+
+
+@pytest.mark.parametrize(("agrees", "types"), [(False, True), (True, False)])
+def test_nothing_goes_without_both_answers(hosts, monkeypatch, agrees, types):
+    hosts.groups = {}
+    monkeypatch.setattr(records, "agreed", lambda *_: agrees)
+    monkeypatch.setattr(records, "typed", lambda *_: types)
+    assert (prune(unread=True, yes=False), hosts.firsts()) == (1, [0] * 3)
+
+
+def test_a_crashed_broker_loses_only_what_lies_wholly_below_the_cut(hosts):
+    hosts.up.remove("kafka3")
+    hosts.fill("kafka3", 130, high=900)
+    assert (prune(), hosts.firsts(), hosts.stopped) == (0, [300, 300, 260], ["kafka3"])
+
+
+def test_an_interrupted_run_is_finished_without_a_question(hosts):
+    hosts.up.remove("kafka3")
+    hosts.delete(LAB, {("trades", 0): 300})
+    assert (prune(yes=False), hosts.firsts()) == (0, [300] * 3)
+
+
+def test_compacted_and_internal_topics_cannot_be_chosen():
+    table = replace(LAB.topics["trades"], name="table", settings={"cleanup.policy": "compact"})
+    cluster = replace(LAB, topics={**LAB.topics, "table": table})
+    assert records.chosen(cluster, "all", up=False) == sorted(LAB.topics)
+    for name in ("table", "__consumer_offsets", "trade"):
+        with pytest.raises(UserError, match=f"{name} is unknown, internal or compacted"):
+            records.chosen(cluster, f"trades,{name}", up=False)
+
+
+def test_nobody_has_passed_what_nobody_reads(monkeypatch):
+    cluster = replace(LAB, applications={"risk": Application("risk", reads=("quo*",))})
+    places = [(topic, 0) for topic in ("quotes", "other", "trades.dead-letter")]
+    groups = {"tool": dict.fromkeys(places[::2], 9)}
+    monkeypatch.setattr(readers, "_groups", lambda *_: groups)
+    assert list(readers.passed(cluster, places, 0, sinks=False).values()) == [
+        (0, "risk has not read them"), (0, "no group has read them"), (0, "they are dead letters"),
+    ]  # fmt: skip
