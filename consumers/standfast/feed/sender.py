@@ -244,7 +244,7 @@ class Sender:
         # A record in flight to another broker may be stored: sent again, it would be there twice.
         settling = self._broken and self._flying and now < self._settled_at
         early = now < max(self._again_at, self._denied_until)
-        return bool(self._again or self._broken) and not (early or settling)
+        return bool(self._again or self._broken) and not early and not settling
 
     def resend(self) -> None:
         """Send what the library gave back, in order. Call it only when it is `due`."""

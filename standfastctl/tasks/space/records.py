@@ -107,7 +107,8 @@ def choose(cluster: Cluster, going: Segments, until: int, up: bool, unread: bool
     marks = dict.fromkeys(places, (0, "no broker is up to say who has read them"))
     if places and up:
         marks = readers.passed(cluster, places, until, sinks=not unread)
-    passed, others = [], dict[str, Segments]()
+    passed: Segments = []
+    others: dict[str, Segments] = {}
     for place, one in going:
         offset, why = marks[place]
         (passed if one.end <= offset else others.setdefault(why, [])).append((place, one))
