@@ -378,6 +378,94 @@ def audit(
 
 @command(
     Group.EVERY_DAY,
+    {
+        "topic": "a topic, a partition or an offset: trades, trades/5 or trades/5:6787",
+        "since": SINCE,
+        "until": RECORDS["until"],
+        "count": "how many (default: the last 10, one at an offset, or all with --since)",
+        "json": "print one JSON object for each record, with its exact bytes",
+    },
+    closed=0,
+)
+def records(
+    _: Context, topic: str, since: str = "", until: str = "", count: int = 0, json: bool = False
+) -> int:
+    """Print a topic's records: the last ones, or from an offset or a time.
+
+    It shows keys and headers too, and escapes what is not printable. It joins no group, and changes
+    nothing.
+    """
+    from standfastctl.tasks.topics import records
+
+    return records.main(topic, since, until, count, json)
+
+
+@command(
+    Group.EVERY_DAY,
+    {
+        "name": "a consumer of the inventory, or an application's group",
+        "since": "rewind to this time: 2026-11-24T02:00, or an age such as 30m, 2h, 3d",
+        "offset": "rewind to these offsets: --offset=trades/3:1040,trades/5:977",
+        "skip": "save the group's next record in a partition, and pass it: --skip=trades/5:6787",
+        "undo": "go back to the offsets before the last move",
+        "topic": "with --since: only this topic",
+        "discard": "let --since or --offset move forward: the group never gets those records",
+    },
+)
+def move_consumer(
+    _: Context,
+    name: str,
+    dry: bool = False,
+    since: str = "",
+    offset: str = "",
+    skip: str = "",
+    undo: bool = False,
+    topic: str = "",
+    discard: bool = False,
+    yes: bool = False,
+    without: str = "",
+) -> int:
+    """Rewind a consumer group, or skip one record.
+
+    It shows the move and asks first. It stops and starts a consumer of the inventory; an
+    application must be stopped. A sink remembers every record, so a rewind reruns nothing there.
+    Run it again to resume, or with the name alone.
+    """
+    from standfastctl.tasks.topics.move import main
+    from standfastctl.tasks.topics.wanted import Wanted
+
+    return main(name, Wanted(since, offset, skip, undo, topic, discard), dry, yes)
+
+
+@command(
+    Group.EVERY_DAY,
+    {
+        "topic": "a topic that the inventory no longer names",
+        "discard": "accept the loss of records that a group has not read, or that none has",
+        "without": "witnesses that are down for days, or producers: --without=app1",
+    },
+)
+def delete_topic(
+    _: Context,
+    topic: str,
+    dry: bool = False,
+    discard: bool = False,
+    yes: bool = False,
+    wait: int = 180,
+    without: str = "",
+) -> int:
+    """Delete a topic and its records, for good.
+
+    It refuses while the topic is written or read, or a broker is down, and asks for the topic's
+    name. Two rolls enable Kafka's topic deletion and disable it again. Run it again to resume.
+    """
+    from standfastctl.tasks.topics import delete
+
+    return delete.main(topic, dry, discard, yes, wait)
+
+
+@command(
+    Group.EVERY_DAY,
     {"since": f"{SINCE} (default: 2h)"},
     {0: "every machine was read", 1: "a machine could not be read"},
     closed=0,

@@ -24,6 +24,7 @@ VALUES = {
     "key": "FINGERPRINTS", "ledger": "FILE", "off": "MACHINES", "only": "NAMES", "since": "TIME",
     "ssh-config": "FILE", "to": "FILE", "until": "TIME", "wait": "SECONDS", "without": "MACHINES",
     "processor": "NAMES", "python": "VERSIONS", "requirements": "FILES",
+    "offset": "OFFSETS", "skip": "OFFSET",
 }  # fmt: skip
 # Invoke gives each option the first free letter of its name, so -d is --dry here and --discard
 # there. Those letters work, as released. The help shows only these, which have one meaning.

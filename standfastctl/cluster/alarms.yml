@@ -170,7 +170,7 @@ stuck-TOPIC:
   means: a handler fails or hangs on a record, or a record can be neither stored nor dead-lettered; its partition is blocked, and the others continue
   after: 10 s
   by: collector
-  do: fix the cause that the alarm names; for a handler's bug, deploy and roll the [corrected version](develop/handlers.md#what-happens). The record is retried every 10 s
+  do: fix the cause that the alarm names; for a handler's bug, deploy and roll the [corrected version](develop/handlers.md#what-happens). The record is retried every 10 s; as a last resort, [skip it](operate/operations.md#move-a-consumer) with `standfastctl move-consumer`
 unhandled-COLLECTOR:
   means: a handler's group is past records that its sink has no note of; the consumer had no handler before, or the database was restored
   after: at once

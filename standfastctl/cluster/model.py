@@ -509,11 +509,12 @@ class Cluster:
     `warnings` maps a path to what is wrong there although an earlier release accepted it: a running
     cluster goes on with it, and no deploy introduces it (cluster/plan/tolerated.py).
 
-    Four fields do not come from the inventory. `without` names the machines that an operator calls
+    Five fields do not come from the inventory. `without` names the machines that an operator calls
     down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
     of voters that `fab move-voter` is about to stop: the others' firewalls still let them in.
     `securing` is the stage of `fab secure`: `ports.kafka` is then the port of our own clients.
     `migrating` is that of `standfastctl migrate`: `metadata` then names the quorum to ask.
+    `deleting` is the topic of `standfastctl delete-topic`: no health check sees it.
     """
 
     path: Path
@@ -548,6 +549,7 @@ class Cluster:
     controller: Controller = field(default_factory=Controller)
     voter_key: str = "zookeeper_id"  # the inventory's name for `voter_id`, for messages
     migrating: Migrating | None = None
+    deleting: str = ""
 
     @property
     def phase(self) -> Phase:

@@ -56,7 +56,7 @@ MODES: Mapping[Metadata, Mode] = {
 _ENDS = "standfastctl migrate --dry shows how to finish the migration, or to roll it back"
 MIGRATING = {
     **dict.fromkeys(
-        ("add", "remove", "move-voter", "secure", "authority", "restore"),
+        ("add", "remove", "move-voter", "secure", "authority", "restore", "delete-topic"),
         Unsupported("the cluster is between ZooKeeper and KRaft", _ENDS),
     ),
     **dict.fromkeys(

@@ -29,6 +29,7 @@ WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, 
 # Set for the deploys of `fab move-voter`: the voters between two of its steps.
 VOTERS = "STANDFAST_VOTERS"
 SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure` and `standfastctl migrate`
+DELETING = "STANDFAST_DELETING"  # set for the deploy with which `delete-topic` enables deletion
 # Beside the authorities: the stage that each of the two last deployed.
 NOTE, MIGRATION = "securing.json", "migrating.json"
 
@@ -54,6 +55,10 @@ def cluster() -> Cluster:
     if not found.nodes.keys() - away:
         die("--without excludes every machine", code=2)
     found = at_its_stage(replace(found, without=away))
+    if os.environ.get(DELETING):
+        from standfastctl.cluster.topics import deletion
+
+        found = deletion.enabled(found)
     return between.read(found, os.environ[VOTERS]) if moving() else found
 
 

@@ -65,6 +65,8 @@ def everything(
         theirs = by_way_of(cluster, looks, of, deadline, reached) if there else {}
         # Servers that were merely slow have answered by now.
         found |= theirs if theirs and not reached.is_set() else direct.result()
+    if cluster.deleting:  # it may be the very topic that stops every roll
+        found.get("topics", {}).get("topics", {}).pop(cluster.deleting, None)
     for name, look in looks.items():
         found.setdefault("machines", {})[name] = ask.answered(look, deadline)
     return found

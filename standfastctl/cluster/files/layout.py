@@ -45,6 +45,7 @@ PAGE = f"{SETS}/page/current/page.toml"
 REPLACEMENT = f"{STATE}/replacement.json"  # on the new machine while `fab replace` is under way
 GROWTH = f"{RUN}/probe/growth.json"  # the probe's forecast for the broker's disk
 ROLLS = f"{STATE}/roll.jsonl"  # the journal of rolls
+MOVES = f"{STATE}/moves.d"  # each group's last move, and skipped records; no consumer has this name
 GUARDED = f"{STATE}/guardian/journal.jsonl"  # what the guardian did
 ROLLBACK = f"{STATE}/rollback"  # is there once the quorum has gone back in time
 METRICS = f"{STATE}/metrics"  # metrics that outlive a boot, and the site's own: *.prom

@@ -45,7 +45,8 @@ def _left_over(cluster: Cluster, seen: Snapshot) -> list[str]:
     """Return notes on the topics that exist, and that the inventory lacks."""
     own = created(cluster)
     return [
-        f"topic {name} is not in the inventory: it keeps its records and settings"
+        f"topic {name} is not in the inventory: it keeps its records and settings until "
+        f"standfastctl delete-topic {name}"
         for name in sorted(seen.topics.topics.keys() - cluster.all_topics.keys())
         if not name.startswith("__") and not own.covers(name)
     ]

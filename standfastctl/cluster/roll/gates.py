@@ -144,7 +144,7 @@ def copies(topics: TopicsSeen, host: Host) -> list[Finding]:
         there = topics.topics[name].partitions
         if alone := [n for n in numbers if host.broker_id in there[n].replicas]:
             shown = f"one, on partitions {few(alone)}"
-            where = f"kafka-reassign-partitions.sh, or delete the topic {name}"
+            where = f"kafka-reassign-partitions.sh, or standfastctl delete-topic {name}"
             found.append(Finding(name, "more than one replica", shown, where))
     return found
 

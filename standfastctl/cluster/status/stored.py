@@ -48,6 +48,9 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
     asked = [n for n in cluster.hosts if n in seen.machines and n not in explain.away]
     down = [n for n in asked if explain.unit(n, name, unit)]
     causes = explain.together(name, down, lambda host: explain.unit(host, name, unit))
+    if down and _moving(seen, name):
+        resume = f"standfastctl move-consumer {name}, to resume its unfinished move"
+        causes = [Cause(f"{name} on {listed(down)} was stopped for a move", resume)]
     if down and down == asked:
         return [
             Cause(f"the consumer {name} is not running on any host{_waits(behind)}", causes[0].do)
@@ -69,6 +72,12 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
     return [*found, *kept, *_dead_letters(cluster, name, behind)]
 
 
+def _moving(seen: Snapshot, name: str) -> bool:
+    """Whether the machines' journals show a move of this consumer that has not ended."""
+    entries = [e for of in seen.machines.values() for e in of.journal if e.get("consumer") == name]
+    return bool(entries) and max(entries, key=lambda e: e["at"])["event"] == "begin"
+
+
 def _logs(name: str) -> str:
     return f"standfastctl logs {name}"
 
@@ -80,6 +89,8 @@ def _kept(name: str, said: Mapping[str, str], behind: Lag) -> list[Cause]:
         # A traceback is logged at the first failure, which may be older than `logs` looks back.
         hours = ceil((behind.seconds or 0) / 3600)
         do = _logs(name) + (f" --since={hours}h" if hours > 1 else "")
+        record = f"{stuck[0].topic}/{stuck[0].partition}:{stuck[0].offset}"
+        do += f"; fix the cause, or else: standfastctl move-consumer {name} --skip={record}"
         found.append(Cause(f"{name} is stuck at {positions(stuck)}{_waits(behind)}", do))
     named = {at.host for at in stuck}
     if still := [host for host, line in said.items() if STUCK.search(line) and host not in named]:
@@ -120,7 +131,7 @@ def _dead_letters(cluster: Cluster, name: str, behind: Lag) -> list[Cause]:
     what = f"{name} has dead-lettered {records} since it started"
     do = f"standfastctl audit --collector {name}; then standfastctl refill --dead-letters"
     if name not in cluster.with_sinks:  # it has neither an audit nor a refill
-        do = f"read them in the topic {cluster.collectors[name].dead_letter}"
+        do = f"standfastctl records {cluster.collectors[name].dead_letter}"
     return [Cause(what, do, FULL)]
 
 

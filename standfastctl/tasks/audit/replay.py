@@ -89,20 +89,20 @@ def target_of(cluster: Cluster, asked: Asked, into: str, yes: bool) -> Into:
     """
     name = into.removeprefix(TO_TOPIC)
     if name != into:
-        found = _topics(cluster, {asked.topic, name})
-        _known(found, asked.topic, "--topic")
-        _known(found, name, "--into", "; standfastctl deploy creates those of the inventory")
+        found = topics(cluster, {asked.topic, name})
+        known(found, asked.topic, "--topic")
+        known(found, name, "--into", "; standfastctl deploy creates those of the inventory")
         question = f"write records of {asked.topic} into {name}?"
         if not tasks.may(cluster, yes, "refill", question):
             connect.die("refill: nothing was changed")
         return IntoTopic(cluster, name, same=found[name] == found[asked.topic])
     path = Path(into)
     if not os.path.lexists(path):  # an existing file is reported first, without a broker
-        _known(_topics(cluster, {asked.topic}), asked.topic, "--topic")
+        known(topics(cluster, {asked.topic}), asked.topic, "--topic")
     return IntoFile(path)
 
 
-def _topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
+def topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
     """Return each topic's number of partitions. Ask up to three times for the `wanted` topics: a
     broker that has just started may not know them yet.
     """
@@ -123,7 +123,8 @@ def _topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
     return {name: number for name, number in found.items() if not name.startswith("__")}
 
 
-def _known(found: Mapping[str, int], name: str, option: str, more: str = "") -> None:
+def known(found: Mapping[str, int], name: str, option: str, more: str = "") -> None:
+    """Raise UserError unless `name` is among the topics `found`."""
     if name not in found:
         there = ", ".join(sorted(found)) or "none"
         raise UserError(f"{option}: {name}", f"no such topic; there are {there}{more}")

@@ -12,7 +12,7 @@ from standfastctl.cluster.words import listed
 from standfastctl.connect import authority
 from standfastctl.errors import RefusedError, ending
 from standfastctl.tasks.identity import handout, look
-from standfastctl.tasks.identity.settings import JAVA, KCAT, LIBRDKAFKA
+from standfastctl.tasks.identity.settings import JAVA, KAFKACTL, KCAT, LIBRDKAFKA
 
 
 def main(name: str, installed: bool = False, pkcs12: bool = False) -> int:
@@ -51,7 +51,8 @@ def main(name: str, installed: bool = False, pkcs12: bool = False) -> int:
         then += f", and set {IDENTITY} to it; then: standfastctl identity {name} --installed"
     print(f"standfast: {then}", file=sys.stderr)
     if (folder / JAVA).exists():
-        print(f"standfast: Kafka's clients use {JAVA}, {LIBRDKAFKA} or {KCAT}", file=sys.stderr)
+        files = f"{JAVA}, {LIBRDKAFKA}, {KCAT} or {KAFKACTL}"
+        print(f"standfast: Kafka's clients use {files}", file=sys.stderr)
     if not seen.machines:
         print("standfast: no machine answered: the authority was not checked", file=sys.stderr)
     return 0

@@ -1,8 +1,8 @@
-"""An application's client settings for Java, librdkafka and kcat, as the texts of files.
+"""An application's client settings for Java, librdkafka, kcat and kafkactl, as the texts of files.
 
 Neither library resolves a path against its settings file. So keys and certificates are inline, and
-the files work wherever they are copied. kcat cannot read a value of several lines: its file names
-the PEM files beside it.
+the files work wherever they are copied. kcat and kafkactl take only paths: their files name the PEM
+files beside them.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from standfastctl.cluster.security.identities import OWN, SERVERS
 from standfastctl.cluster.settings.created import created
 
 JAVA, LIBRDKAFKA, KCAT = "java.properties", "librdkafka.json", "kcat.conf"
+KAFKACTL = "kafkactl.yml"
 SCRAM = "SCRAM-SHA-512"
 KCAT_LINE = 510  # bytes; kcat takes the rest of a longer line for another setting
 
@@ -98,6 +99,7 @@ def files(of: Client, pems: Mapping[str, str]) -> dict[str, str]:
         JAVA: head + _java(of, key, chain, trusted),
         LIBRDKAFKA: _librdkafka(of, key, chain, trusted),
         KCAT: head + _kcat(of),
+        KAFKACTL: head + _kafkactl(of),
     }
 
 
@@ -167,6 +169,20 @@ def _kcat(of: Client) -> str:
             line = f"# kcat cannot read this value from a file: add -X {name}=VALUE"
         text += f"{line}\n"
     return text
+
+
+def _kafkactl(of: Client) -> str:
+    """JSON is YAML too, and leaves no doubt that a password is text."""
+    tls = {"enabled": True, "ca": SERVERS}
+    login = {"enabled": True, "mechanism": "scram-sha512", "username": of.name}
+    context = {
+        "brokers": of.bootstrap.split(","),
+        "tls": tls if of.password else tls | {"cert": OWN, "certKey": OWN},
+        **({"sasl": login | {"password": of.password}} if of.password else {}),
+        "producer": {"requiredAcks": "WaitForAll"},  # by default it waits for the leader alone
+    }
+    text = json.dumps({"contexts": {"default": context}}, indent=2, ensure_ascii=False)
+    return f"# Set KAFKA_CTL_CONFIG to this file's path.\n{text}\n"
 
 
 def _connection(of: Client) -> dict[str, str]:

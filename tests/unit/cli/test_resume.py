@@ -68,6 +68,8 @@ def suggested(monkeypatch, capsys):
         "roll",
         "roll --only guardian,kafka1 --wait 900 --without app1",
         "reboot all --without app1",
+        "move-consumer archive --since 1h --topic trades --discard --without kafka2",
+        "delete-topic old --discard --wait 900",
         "prune --without app1",
         "add kafka1 --rate 2MB",
         "add kafka1 --dry",

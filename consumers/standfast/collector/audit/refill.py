@@ -78,6 +78,20 @@ def refill(
     return into.done
 
 
+def skip(config: Config, wanted: Wanted, reason: str) -> None:
+    """Make the `wanted` records dead letters, without offering them to the sink or the handler.
+    Raises Failure.
+    """
+    with log_of(config) as consumer, closing(Keeper(config)) as keeper:
+        for topic, partitions in wanted.items():
+            its_id = topic_id(config.bootstrap, topic)
+            for number, offsets in partitions.items():
+                records = list(logged(consumer, (its_id, topic, number), offsets))
+                if len(records) < len(offsets):
+                    raise Failure(f"{topic}/{number}", "the log lacks a record that is named")
+                _bury(keeper, [(record, reason) for record in records])
+
+
 def beside(record: Record) -> Record:
     """Return the record under its second key. A log gives a lost offset out again only in a new
     leader epoch, so the epoch in the topic id tells the two records apart.

@@ -20,7 +20,7 @@ from contextlib import chdir, contextmanager, redirect_stdout
 from pathlib import Path
 
 from standfast.collector.audit import revive
-from standfast.collector.audit.refill import Wanted, refill
+from standfast.collector.audit.refill import Wanted, refill, skip
 from standfast.collector.collect.config import NO_SINK, Config, load
 from standfast.collector.collect.handling import load_handler
 from standfast.collector.handler.function import Handler
@@ -45,11 +45,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rate", type=float, default=0.0, help=rate)
     marked = "note the records as handled without calling the handler: their effects exist already"
     parser.add_argument("--mark-handled", action="store_true", help=marked)
+    parser.add_argument("--skip", metavar="REASON", help="make the --offsets dead letters instead")
 
 
 def run(args: argparse.Namespace) -> int:
     """Refill, and say what became of it."""
     config = load(args.config.absolute())
+    if args.skip is not None:
+        skip(config, read(args.offsets, config), args.skip)
+        return 0
     if not config.sink.kind:
         raise UserError(config.name, NO_SINK)
     require_agreement(config.bootstrap, [*config.topics, config.dead_letter])

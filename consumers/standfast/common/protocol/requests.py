@@ -38,6 +38,7 @@ class Api(IntEnum):
     METADATA = 3
     FIND_COORDINATOR = 10
     DESCRIBE_GROUPS = 15
+    LIST_GROUPS = 16
     API_VERSIONS = 18
     OFFSET_FOR_LEADER_EPOCH = 23
     DESCRIBE_ACLS = 29
@@ -136,6 +137,11 @@ def find_transaction_coordinator(transactional_id: str) -> Request:
 def describe_groups(group: str) -> Request:
     """One group, without its authorized operations."""
     return Request(Api.DESCRIBE_GROUPS, 4, _array([_text(group)]) + FALSE)
+
+
+def list_groups() -> Request:
+    """Those that the broker which is asked coordinates."""
+    return Request(Api.LIST_GROUPS, 0, b"")
 
 
 def describe_acls() -> Request:

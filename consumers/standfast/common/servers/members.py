@@ -49,6 +49,19 @@ def members(bootstrap: Sequence[str], group: str) -> list[Member]:
     return [_member(found) for _ in range(found.number("i"))]
 
 
+def groups(brokers: Sequence[str]) -> list[str]:
+    """Return every group's name. Raises OSError unless all `brokers` give a valid answer."""
+    names = set()
+    for at in brokers:
+        found = Answer(questions.kafka_answer(at, requests.list_groups(), ANSWER_SECONDS))
+        if error := found.number("h"):
+            raise ConnectionError(f"{at} cannot list its groups: error {error}")
+        for _ in range(found.number("i")):
+            names.add(found.text())
+            found.text()  # its kind of protocol
+    return sorted(names)
+
+
 def assigned(
     name: str, group: Mapping[str, Any], bootstrap: Sequence[str], hosts: Mapping[str, str]
 ) -> Mapping[str, Any]:

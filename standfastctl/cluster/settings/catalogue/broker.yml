@@ -155,8 +155,8 @@ sections:
         shared: true
         value: "false"
         reason: >-
-          Nobody deletes a topic by a mistyped command, or by a client that nobody knows. To delete
-          one on purpose, accept the risk, roll, delete it, and take the line back.
+          Nobody deletes a topic by a mistyped command, or by a client that nobody knows.
+          `standfastctl delete-topic` enables it for as long as it needs.
         safe: {equals: "false", why: "one command of any client would take a topic's records away on all machines"}
       - name: log.retention.ms
         value: "{promised_ms}"

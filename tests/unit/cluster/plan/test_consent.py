@@ -92,7 +92,8 @@ def test_a_plan_names_the_topics_that_the_inventory_dropped():
     there = dict.fromkeys(("trades", "dropped", "__consumer_offsets"), TopicSeen("", ()))
     snapshot = replace(snapshot, topics=TopicsSeen(there))
     (topic,) = (n for n in plan(LAB, lab_with()[1], snapshot, []).notes if "is not in" in n)
-    assert topic == "topic dropped is not in the inventory: it keeps its records and settings"
+    assert topic.startswith("topic dropped is not in the inventory: it keeps its records")
+    assert topic.endswith("until standfastctl delete-topic dropped")
 
 
 def test_a_port_at_which_a_client_is_connected_is_not_closed():

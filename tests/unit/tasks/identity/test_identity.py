@@ -11,6 +11,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 from cryptography.hazmat.primitives.serialization import Encoding, pkcs12
 
 from standfastctl import connect
@@ -21,10 +22,10 @@ from standfastctl.connect import authority
 from standfastctl.tasks import lock
 from standfastctl.tasks.identity import handout, identity, look, renew, settings, succession
 from standfastctl.tasks.identity.handout import KEYSTORE, PASSWORD, TRUSTSTORE
-from standfastctl.tasks.identity.settings import JAVA, KCAT, LIBRDKAFKA
+from standfastctl.tasks.identity.settings import JAVA, KAFKACTL, KCAT, LIBRDKAFKA
 from tests.unit.inventory_base import PLAIN, loaded
 
-FILES = {JAVA, LIBRDKAFKA, KCAT}
+FILES = {JAVA, LIBRDKAFKA, KCAT, KAFKACTL}
 APPLICATIONS = """
 topics: {totals: {partitions: 1}}
 applications:
@@ -194,6 +195,17 @@ def test_kcat_is_not_given_a_password_that_it_would_misread(cluster, password):
     text = (handout.write(cluster, "old") / KCAT).read_text()
     assert password not in text
     assert "add -X sasl.password=VALUE" in text
+
+
+def test_kafkactl_gets_one_login_and_waits_for_all_replicas(cluster):
+    cluster.password_files["old"].write_text(password := '1e3: "é" #')
+    for name in ("billing", "old"):
+        folder = handout.write(cluster, name)
+        own = yaml.safe_load((folder / KAFKACTL).read_bytes())["contexts"]["default"]
+        paths = [path for key, path in own["tls"].items() if key != "enabled"]
+        assert [(folder / path).exists() for path in paths] == [True] * (1 if "sasl" in own else 3)
+        assert own["producer"] == {"requiredAcks": "WaitForAll"}
+    assert own["sasl"]["password"] == password
 
 
 def test_only_its_owner_reads_the_folder_and_a_second_run_changes_nothing(cluster):

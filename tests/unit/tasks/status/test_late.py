@@ -63,7 +63,8 @@ def look(monkeypatch):
 def test_a_partition_that_does_not_move_is_stuck(look, name, process):
     found, _ = look(behind(name, (5, 6787, "kafka3", 75), (2, 6990, "kafka3", 4), **process))
     said = f"{name} is stuck at {WHERE}: 223 unread records, the oldest for 75 s"
-    assert found.verdict.line.endswith(f"{said}; next: standfastctl logs {name}")
+    assert f"{said}; next: standfastctl logs {name}; " in found.verdict.line
+    assert found.verdict.next.endswith(f"standfastctl move-consumer {name} --skip=trades/5:6787")
     (late,) = status.as_object(found)["groups"][name]["late"]
     place = {"topic": "trades", "partition": 5, "offset": 6787, "host": "kafka3"}
     assert late == place | {"since": NOW - 75, "records": 213, "stuck": True}
@@ -82,7 +83,22 @@ def test_a_collector_that_says_it_is_stuck_is_believed_at_once(look):
 
 def test_the_advice_reaches_back_to_the_first_failure(look):
     found, _ = look(behind(SCRIPT, (5, 6787, "kafka3", 4.5 * 3600)))
-    assert found.verdict.next == f"standfastctl logs {SCRIPT} --since=5h"
+    assert found.verdict.next.startswith(f"standfastctl logs {SCRIPT} --since=5h; ")
+
+
+@pytest.mark.parametrize(
+    ("events", "then"),
+    [(["begin"], "standfastctl move-consumer archive"), (["begin", "end"], "sys")],
+)
+def test_a_consumer_that_a_killed_move_left_stopped_is_sent_back_to_that_move(events, then):
+    answers = captured.answers("healthy")
+    for host in LAB.hosts:
+        captured.unit(host, "consumer-archive.service", ActiveState="inactive")(answers)
+    entries = [
+        {"at": n, "event": e, "roll": None, "consumer": "archive"} for n, e in enumerate(events)
+    ]
+    answers["machines"]["kafka2"]["journal"] = entries
+    assert captured.judged(snapshot(answers)).next.startswith(then)
 
 
 def test_a_handler_without_a_sink_is_not_sent_to_audit_or_refill():
@@ -91,7 +107,7 @@ def test_a_handler_without_a_sink_is_not_sent_to_audit_or_refill():
     own = replace(LAB.consumers["archive"], sink="")
     cluster = replace(LAB, consumers={**LAB.consumers, "archive": own})
     found = status.judged(cluster, SETS, "", snapshot(answers))
-    assert found.verdict.next == f"read them in the topic {own.dead_letter}"
+    assert found.verdict.next == f"standfastctl records {own.dead_letter}"
 
 
 LATE = (5, 6787, "kafka3", 75)

@@ -1,0 +1,1 @@
+"""Moving a consumer group in its topics, and deleting a topic."""

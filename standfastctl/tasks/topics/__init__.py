@@ -1,0 +1,1 @@
+"""`standfastctl records`, `move-consumer` and `delete-topic`."""

@@ -1,0 +1,150 @@
+"""Partitions, records and one group's offsets, through a client that joins no group."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from heapq import merge
+
+from confluent_kafka import OFFSET_INVALID, Consumer, KafkaException, Message, TopicPartition
+
+from standfast import deadlines
+from standfast.collector.collect import topic_ids
+from standfast.common.protocol import requests
+from standfast.common.servers import questions
+from standfast.common.servers.ask_kafka import words
+from standfast.common.servers.topic_log import (
+    ANSWER,
+    EARLIEST,
+    LATEST,
+    Stretch,
+    at,
+    following,
+    watermarks,
+)
+from standfastctl import connect
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.topics.move import Offsets, Span, topic_of
+from standfastctl.errors import RemoteError
+from standfastctl.tasks.audit.into import AGAIN
+
+
+@contextmanager
+def opened(
+    cluster: Cluster, group: str = "standfast-reading", isolation: str = "read_committed"
+) -> Iterator[Log]:
+    """Yield the log as `group` sees it. Kafka's errors in the block become RemoteError."""
+    more = {"enable_partition_eof": "true", "isolation_level": isolation}
+    consumer = connect.consumer(cluster, group, **more)
+    try:
+        yield Log(cluster, consumer)
+    except KafkaException as error:
+        raise RemoteError(f"kafka: {words(error)}", AGAIN) from error
+    finally:
+        consumer.close()
+
+
+class Log:
+    """A place is a partition's name, such as "trades/3"."""
+
+    def __init__(self, cluster: Cluster, consumer: Consumer) -> None:
+        self._cluster, self._consumer = cluster, consumer
+
+    def spans(self, places: Collection[str]) -> dict[str, Span]:
+        """Return where the partitions begin and end."""
+        topics, found = _by_topic(places), dict[str, Span]()
+        connect.agree_on_leaders(self._cluster, topics)
+        for topic, numbers in topics.items():
+            low, high = (watermarks(self._consumer, topic, numbers, s) for s in (EARLIEST, LATEST))
+            found |= {f"{topic}/{n}": Span(low[n], high[n]) for n in numbers}
+        return found
+
+    def at(self, spans: dict[str, Span], time_ms: int) -> dict[str, int]:
+        """Return each partition's first offset at that time or later, or else its end."""
+        found: dict[str, int] = {}
+        for topic, numbers in _by_topic(spans).items():
+            ends = {n: spans[f"{topic}/{n}"].end for n in numbers}
+            found |= {
+                f"{topic}/{n}": o for n, o in at(self._consumer, topic, ends, time_ms).items()
+            }
+        return found
+
+    def topic_ids(self, places: Iterable[str]) -> dict[str, str]:
+        """Return the ids of the partitions' topics. A topic that is created again has another."""
+        topics = list(_by_topic(places))
+
+        def ask(address: str, seconds: float) -> dict[str, str]:
+            answer = questions.kafka_answer(address, requests.metadata_with_ids(topics), seconds)
+            return topic_ids.parse(answer)[1]
+
+        brokers = self._cluster.there(self._cluster.brokers)
+        if not (answers := questions.each(ask, brokers, deadlines.CONNECT)):
+            raise RemoteError("kafka: no broker reported the topics' ids", AGAIN)
+        return {topic: its for answer in answers.values() for topic, its in answer.items()}
+
+    def committed(self, places: Iterable[str]) -> dict[str, int]:
+        """Return the group's offsets, where it has any."""
+        return _offsets(self._consumer.committed([_partition(p) for p in places], timeout=ANSWER))
+
+    def positions(self, spans: dict[str, Span]) -> dict[str, int]:
+        """Return where the group reads on: without a valid offset, at the log's start."""
+        committed = self.committed(spans)
+        return {place: max(committed.get(place, 0), span.first) for place, span in spans.items()}
+
+    def next_records(self, offsets: Offsets) -> dict[str, int]:
+        """Return the offsets of the next records: a transaction's marker is none."""
+        found = following(self._consumer, [_partition(*one) for one in offsets.items()], ANSWER)
+        named = {f"{topic}/{number}": one.offset for (topic, number), one in found.items()}
+        for place in offsets.keys() - named.keys():
+            raise RemoteError(f"kafka: {place} cannot be read at offset {offsets[place]}", AGAIN)
+        return named
+
+    def commit(self, offsets: Offsets) -> None:
+        """Set the group's offsets. Kafka refuses that while the group has a member."""
+        places = [_partition(*one) for one in offsets.items()]
+        _offsets(self._consumer.commit(offsets=places, asynchronous=False))
+
+    def read(self, place: str, start: int, end: int) -> Iterator[Message]:
+        """Yield the records from `start` to before `end`. Raises Failure if some are unreadable."""
+        one = _partition(place)
+        stretch = Stretch(self._consumer, one.topic, one.partition, start, end)
+        yield from stretch
+        stretch.whole()
+
+    def last(self, spans: dict[str, Span], count: int) -> list[Message]:
+        """Return the newest records, the oldest first."""
+        found: list[Message] = []
+        for place, (first, end) in spans.items():
+            start, back, its = end, count, deque[Message]()
+            while len(its) < count and start > first:  # markers and compaction leave gaps
+                start, back = max(first, end - back), back * 8
+                its = deque(self.read(place, start, end), count)
+            found = list(merge(found, its, key=stored))[-count:]
+        return found
+
+
+def stored(message: Message) -> int:
+    """Return a record's timestamp, in Unix milliseconds."""
+    return message.timestamp()[1]
+
+
+def _by_topic(places: Iterable[str]) -> dict[str, list[int]]:
+    found: dict[str, list[int]] = {}
+    for place in places:
+        found.setdefault(topic_of(place), []).append(_partition(place).partition)
+    return found
+
+
+def _partition(place: str, offset: int = OFFSET_INVALID) -> TopicPartition:
+    return TopicPartition(topic_of(place), int(place.rpartition("/")[2]), offset)
+
+
+def _offsets(answers: Iterable[TopicPartition]) -> dict[str, int]:
+    found = {}
+    for one in answers:
+        if one.error:
+            raise KafkaException(one.error)
+        if one.offset >= 0:
+            found[f"{one.topic}/{one.partition}"] = one.offset
+    return found
