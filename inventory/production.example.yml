@@ -64,7 +64,7 @@ hosts:
 
 # Two small machines that run only a voter, with the heap of zookeeper.heap or controller.heap. With
 # them the cluster survives the loss of any two machines by itself; without them, of one. The number of
-# voters must be odd. Add or remove witnesses later with `standfastctl move-voter`.
+# voters must be odd. `standfastctl move-voter` adds witnesses later; with ZooKeeper it also removes them.
 witnesses:
   witness1: {address: 10.0.0.14, voter_id: 4}
   witness2: {address: 10.0.0.15, voter_id: 5}

@@ -97,6 +97,10 @@ def command(
                     from standfastctl import tasks
 
                     tasks.refuse_unsupported(name)
+                if name in modes.REPAIRS:
+                    from standfastctl.tasks.voters import midway
+
+                    midway.count_voters(name)
                 sys.exit(body(context, **given))
 
         signature = inspect.signature(body).parameters
@@ -652,14 +656,14 @@ def replace(
 
 @command(Group.MACHINES)
 def move_voter(_: Context, dry: bool = False, yes: bool = False) -> int:
-    """Change ZooKeeper's voters to those of the inventory, one at a time.
+    """Change the voters to those of the inventory, one at a time.
 
-    Each step is a deploy and a roll. Run it again to resume. It refuses on KRaft, whose voters are
-    fixed by the first deploy.
+    Each step is a deploy and a roll. Run it again to resume. On KRaft it only adds voters, which
+    cannot be undone.
     """
-    from standfastctl.tasks.voters import move
+    from standfastctl.tasks.voters import grow
 
-    return move.main(dry, yes)
+    return grow.main(dry, yes)
 
 
 @command(

@@ -511,7 +511,8 @@ class Cluster:
 
     Five fields do not come from the inventory. `without` names the machines that an operator calls
     down for days: nobody asks them anything, and no file depends on it. `leaving` has the addresses
-    of voters that `fab move-voter` is about to stop: the others' firewalls still let them in.
+    of voters that `fab move-voter` is about to stop or start: the others' firewalls let them in.
+    `joining` is the id of a KRaft voter that it is adding, and that some controllers do not count.
     `securing` is the stage of `fab secure`: `ports.kafka` is then the port of our own clients.
     `migrating` is that of `standfastctl migrate`: `metadata` then names the quorum to ask.
     `deleting` is the topic of `standfastctl delete-topic`: no health check sees it.
@@ -541,6 +542,7 @@ class Cluster:
     without: frozenset[str] = frozenset()
     security: Security | None = None
     leaving: tuple[str, ...] = ()
+    joining: int = 0
     securing: Securing | None = None
     monitors: Mapping[str, Monitor] = field(default_factory=dict)
     metrics: Metrics = field(default_factory=Metrics)

@@ -41,11 +41,6 @@ MODES: Mapping[Metadata, Mode] = {
         registrations=True,
         reloads=False,
         refused={
-            "move-voter": Unsupported(
-                "Kafka has no safe way to change the voters of a static KRaft quorum",
-                "keep the deployed voters' ids in the inventory; standfastctl replace moves one to "
-                "another machine, and only a new cluster can have other voters",
-            ),
             "secure": Unsupported(
                 "a KRaft cluster has TLS from its first start",
                 "standfastctl certs lists its certificates",
@@ -53,6 +48,12 @@ MODES: Mapping[Metadata, Mode] = {
         },
     ),
 }
+REMOVAL = Unsupported(  # of a voter, from a static quorum
+    "Standfast only adds voters on KRaft, since a removed controller would stay registered and "
+    "block upgrades of the metadata version",
+    "keep every voter's id in the inventory, also those that move-voter began to add; "
+    "standfastctl replace moves a voter to another machine",
+)
 _ENDS = "standfastctl migrate --dry shows how to finish the migration, or to roll it back"
 MIGRATING = {
     **dict.fromkeys(
@@ -71,6 +72,8 @@ MIGRATING = {
 LIMITED = frozenset({*MIGRATING, "rescue", "replace"}).union(
     *(mode.refused for mode in MODES.values())
 )
+# Those that must work while KRaft's voters are being added, with the voters that there are.
+REPAIRS = frozenset({"last-stand", "rejoin", "replace", "rescue", "restore", "renew"})
 
 
 def of(cluster: Cluster) -> Mode:

@@ -26,7 +26,7 @@ from standfastctl.paths import HOME, INSTALLED
 
 T = TypeVar("T")
 WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
-# Set for the deploys of `fab move-voter`: the voters between two of its steps.
+# Set for the deploys of `fab move-voter`, and for repairs meanwhile: the voters between two steps.
 VOTERS = "STANDFAST_VOTERS"
 SECURING = "STANDFAST_SECURING"  # set for the deploys of `fab secure` and `standfastctl migrate`
 DELETING = "STANDFAST_DELETING"  # set for the deploy with which `delete-topic` enables deletion
@@ -118,7 +118,7 @@ def _without_authority(of: Cluster, folder: Path, may_be_new: bool) -> None:
 
 
 def moving() -> bool:
-    """Whether this is a step of `fab move-voter`."""
+    """Whether this is a step of `fab move-voter`, or a repair before that has ended."""
     return VOTERS in os.environ
 
 

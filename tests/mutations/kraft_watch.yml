@@ -5,9 +5,9 @@ consumers/standfast/common/servers/ask_kraft.py:
     - why: A roll would restart a controller while another one lags, and lose the quorum.
       text: if behind <= LAG else
       becomes: if True else
-    - why: A controller that is no voter of the active one would count towards the quorum.
-      text: "if node not in leader.voters:"
-      becomes: "if False:"
+    - why: A controller that the active one does not know would pass for a follower.
+      text: if node not in (*leader.voters, *leader.observers)
+      becomes: if False
 consumers/standfast/host/probe/unregistered.py:
   tests: [standfast/host/probe/test_kraft, standfast/host/probe/test_unregistered]
   without:

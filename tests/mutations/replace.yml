@@ -19,7 +19,7 @@ standfastctl/cluster/replace/route.py:
       text: if away := [name for name in unseen if name in cluster.without]
       becomes: if away := []
     - why: A majority with data is not narrowed.
-      text: if 2 * len(holders) > len(members)
+      text: if can_elect(cluster, holders, members)
       becomes: if False
     - why: A cluster begins empty only with --discard.
       text: Route.ANEW if discard else

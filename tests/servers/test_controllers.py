@@ -1,4 +1,4 @@
-"""Real KRaft controllers behind `standfast format`, their start gate, and a last stand."""
+"""Real KRaft controllers: `standfast format`, their start gate, a last stand, and new voters."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from tests.servers import kraft
 from tests.servers.ensemble import until
 
 pytestmark = pytest.mark.drill
-A, B, C = "kafka1", "witness1", "witness2"
+A, B, C, D, E = "kafka1", "witness1", "witness2", "witness3", "witness4"
 FILE = "controller.properties"
 
 
@@ -42,6 +42,7 @@ class Machines:
     def __init__(self, servers: kraft.Servers, cluster: Cluster) -> None:
         self.servers, self.cluster = servers, cluster
         self.at = A  # the machine on which a command runs
+        self.earlier: dict[str, Cluster] = {}  # by machine: its files have this one's voters
 
     def places(self) -> Places:
         home = self.servers.folder / self.at
@@ -56,7 +57,8 @@ class Machines:
     def start(self, name: str, seconds: int = 0) -> bool:
         """Return whether the gate let it start within `seconds`."""
         self.at, home = name, self.servers.folder / name
-        others = ",".join(at for n, at in self.cluster.controllers.items() if n != name)
+        own = self.earlier.get(name, self.cluster)
+        others = ",".join(at for n, at in own.controllers.items() if n != name)
         words = [f"--data={home}/data", f"--aside={home}/damaged", f"--others={others}"]
         words += [f"--id={self.cluster.controller_ids[name]}", f"--deadline={seconds}"]
         if main(["gate", "kafka-controller", *words]):
@@ -64,6 +66,22 @@ class Machines:
         narrowed = home / "narrowed" / FILE
         self.servers._run(name, narrowed if narrowed.exists() else home / FILE, "128M")
         return True
+
+    def stage(self, voters: int) -> None:
+        """Begin a step of move-voter."""
+        self.earlier = dict.fromkeys(self.cluster.voters, self.cluster)
+        self.cluster = kraft.cluster(controllers=voters, brokers=1)
+        (staged := self.servers.folder / "staged").mkdir(exist_ok=True)
+        listed = ",".join(self.cluster.controllers.values())
+        (staged / FILE).write_text(f"controller.quorum.voters={listed}\n")
+
+    def restart(self, name: str, cluster: Cluster | None = None) -> None:
+        """Restart a controller with the voters of `cluster`, by default the staged ones."""
+        own = self.earlier[name] = cluster or self.cluster
+        self.stop(name)
+        self.servers.controller_properties(own, name)
+        assert self.start(name, 60)
+        ensemble.serves(self.cluster, name, range(1, len(own.voters) + 1))
 
     def systemctl(self, verb: str, *_: str) -> None:
         if verb != "daemon-reload":
@@ -111,6 +129,10 @@ class Machines:
         until(lambda: "" if metadata_log.read(folder / FOLDER).end >= end else f"{folder} lags")
 
 
+def look(cluster: Cluster, after: int | None = None, at: int | None = None) -> dict[str, Sight]:
+    return {name: ensemble._look(cluster, of, after, at) for name, of in cluster.voters.items()}
+
+
 @pytest.fixture
 def machines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Machines]:
     """A and B began a cluster, and C was formatted later."""
@@ -119,9 +141,11 @@ def machines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Machin
     cluster = replace(cluster, controller=replace(cluster.controller, settings=often))
     with kraft.Servers(tmp_path) as servers:
         it = Machines(servers, cluster)
-        monkeypatch.setattr(gate, "Places", lambda home: it.places())
+        monkeypatch.setattr(gate, "Places", lambda **_: it.places())
         monkeypatch.setattr(command, "_systemctl", it.systemctl)
         monkeypatch.setattr(command, "_say", lambda *_, **__: None)
+        monkeypatch.setattr(ensemble, "step", it.step)
+        monkeypatch.setattr(ensemble, "look", look)
         it.format(A, "--first")
         it.format(B, "--first")
         it.format(C)
@@ -170,16 +194,8 @@ def test_a_damaged_controller_that_votes_loses_a_committed_change(
     assert list(servers.folder.glob(f"{B}/damaged/*/{FOLDER}/*.log"))
 
 
-def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(
-    machines: Machines, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(machines: Machines) -> None:
     servers, cluster, console = machines.servers, machines.cluster, Console(file=io.StringIO())
-
-    def look(_: Cluster, after: int | None = None, at: int | None = None) -> dict[str, Sight]:
-        return {name: ensemble._look(cluster, of, after, at) for name, of in cluster.voters.items()}
-
-    monkeypatch.setattr(ensemble, "step", machines.step)
-    monkeypatch.setattr(ensemble, "look", look)
     servers.broker(cluster, A)
     servers.wait(f"broker-{A}")
     machines.stop(A)
@@ -213,3 +229,44 @@ def test_a_last_stand_keeps_what_only_the_broker_knew_and_all_rejoin(
     machines.stop(f"broker-{A}")
     MODES["kraft"].dismiss(list(cluster.controllers.values()), {1: cluster.brokers[A]}, 0.0)
     assert machines.image().brokers[1].fenced
+
+
+def test_three_become_five_through_a_last_stand_and_an_old_list_stays_out(
+    machines: Machines,
+) -> None:
+    three, console = machines.cluster, Console(file=io.StringIO())
+    machines.stage(4)
+    four = replace(machines.cluster, joining=4)
+    machines.format(D)
+    machines.restart(D)
+    machines.holds(machines.servers.metadata(D))
+    machines.restart(D)  # with a log now, and its leader still counts three
+    machines.commit("before the last stand")
+    machines.holds(machines.servers.metadata(D))
+
+    machines.stop(B, C)
+    until(lambda: "".join(at.mode for at in ensemble.look(four).values()))
+    seen = {name: replace(at, hears=frozenset()) for name, at in ensemble.look(four).items()}
+    plan = last_stand(four, A, seen | dict.fromkeys((B, C), Sight("it is off")))
+    assert isinstance(plan, Narrow) and plan.voters == (A, D), plan
+    record = task._record(four, plan)
+    for name in plan.voters:
+        ensemble.narrow(four, name, record)
+    machines.commit("during the last stand")
+    assert not machines.start(B) and not machines.start(C), "they are a majority of three"
+    for name in (B, C):
+        rejoin.widen(four, console, name)
+    assert not list(machines.servers.folder.glob(f"*/narrowed/{FILE}"))
+
+    machines.restart(A, three)  # as after a reboot: its files are not rolled yet
+    for name in (A, B, C):
+        machines.restart(name)
+    machines.stage(5)
+    machines.format(E)
+    for name in (E, D, C, B, A):
+        machines.restart(name)
+    machines.stop(A, B)
+    assert machines.committed() == "during the last stand"
+    machines.commit("without two")
+    machines.earlier[A] = three
+    assert not machines.start(A)

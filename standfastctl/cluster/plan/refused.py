@@ -21,7 +21,7 @@ from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.tolerated import new_warnings
-from standfastctl.cluster.plan.voters import in_files
+from standfastctl.cluster.plan.voters import deployed, in_files
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.catalogue import fill, fixed, names
 from standfastctl.cluster.settings.protocol import PROTOCOL, is_older, newest
@@ -247,14 +247,16 @@ def _of_voters(cluster: Cluster, seen: Mapping[str, MachineSeen], most: int) -> 
     majority of 1 2 3, and 3 4 5 are one of 1 2 3 4 5. They share no voter, so each could elect a
     leader of its own.
     """
+    new, static = frozenset(v.voter_id for v in cluster.voters.values()), modes.of(cluster).static
+    there = [(name, old) for name, machine in seen.items() for old in deployed(cluster, machine)]
+    if most and static and new == frozenset[int]().union(*(old for _, old in there)):
+        return []  # it brings an outdated machine up to the others
     found = []
-    about = modes.of(cluster).refused.get("move-voter") or fixed()["voters"]
-    new = {str(v.voter_id) for v in cluster.voters.values()}
-    for name, machine in seen.items():
-        old = in_files(in_use.files(machine, cluster.quorum.service)).numbers
-        if not old or len(old ^ new) <= most:
+    for name, old in there:
+        if len(old ^ new) <= most:
             continue
-        was, now = (" ".join(sorted(numbers, key=int)) for numbers in (old, new))
+        about = modes.REMOVAL if static and old - new else fixed()["voters"]
+        was, now = (" ".join(map(str, sorted(ids))) for ids in (old, new))
         found.append(Refusal((name,), "voters", was, now, about.why, about.instead))
     return found
 

@@ -2,22 +2,36 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from standfastctl.cluster.files.difference import properties
-from standfastctl.cluster.model import CONTROLLER_IDS
+from standfastctl.cluster.model import CONTROLLER, Cluster
+from standfastctl.cluster.observed import in_use
+from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.voters.growth import lists, numbers
 
 ADDRESS = "hosts.NAME.address"
 
 
 @dataclass(frozen=True)
 class VoterFiles:
-    """`fixed` has values by their names in fixed.yml; `numbers` are the voters that it lists."""
+    """`fixed` has values by their names in fixed.yml; `numbers` are ZooKeeper's voters."""
 
     fixed: dict[str, str] = field(default_factory=dict)
     numbers: frozenset[str] = frozenset()
+
+
+def deployed(cluster: Cluster, seen: MachineSeen) -> list[frozenset[int]]:
+    """Return the ids in each voter list that binds a machine. On KRaft a staged list does: its
+    newcomer may be running already, unknown to an inventory that was reverted.
+    """
+    if cluster.quorum.service == CONTROLLER:
+        return (
+            sorted(set(map(numbers, lists(seen))), key=len) if seen.set_of(CONTROLLER).good else []
+        )
+    found = in_files(in_use.files(seen, cluster.quorum.service)).numbers
+    return [frozenset(map(int, found))] if found else []
 
 
 def in_files(files: Mapping[str, str]) -> VoterFiles:
@@ -46,6 +60,4 @@ def _zookeeper(settings: Mapping[str, str]) -> VoterFiles:
 
 def _controller(settings: Mapping[str, str]) -> VoterFiles:
     address, _, port = settings.get("listeners", "").partition("://")[2].rpartition(":")
-    ids = re.findall(r"(\d+)@", settings.get("controller.quorum.voters", ""))
-    numbers = frozenset(str(int(one) - CONTROLLER_IDS) for one in ids)
-    return VoterFiles({ADDRESS: address, "ports.controller": port}, numbers)
+    return VoterFiles({ADDRESS: address, "ports.controller": port})

@@ -15,7 +15,7 @@ from standfastctl.cluster.files.layout import KAFKA
 from standfastctl.cluster.model import Cluster, Host
 from standfastctl.cluster.observed.seen import Narrowed
 from standfastctl.cluster.observed.snapshot import narrowed
-from standfastctl.cluster.recovery.under_way import latest
+from standfastctl.cluster.recovery.under_way import can_elect, latest
 from standfastctl.cluster.words import listed
 
 NAMED = 6  # how many changes a refusal lists
@@ -148,7 +148,7 @@ def last_stand(
         why = f"{cluster.quorum.title}'s data on {host} cannot be used: {what}"
         other = "switch another machine on: the leader needs intact data"
         return Refused(why, f"standfastctl last-stand {used[0]}" if used else other)
-    if len(used) > len(cluster.voters) // 2:
+    if can_elect(cluster, used, cluster.voters):
         why = f"{listed(used)} are up, {len(used)} of {len(cluster.voters)}: enough for a quorum"
         return Refused(why, "standfastctl status: it shows why they have none")
     for name in dead:

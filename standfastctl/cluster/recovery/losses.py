@@ -94,7 +94,7 @@ def is_begun(seen: Snapshot, name: str) -> bool:
 
 def is_new_voter(cluster: Cluster, seen: Snapshot, name: str) -> bool:
     """Whether the inventory gives a machine a vote that no deployed voter knows of."""
-    if name not in cluster.voters:
+    if name not in cluster.voters or cluster.voters[name].voter_id == cluster.joining:
         return False
     number = cluster.members[name].partition(cluster.voters[name].address)[0]  # without the address
     service, entry = cluster.quorum.service, re.compile(rf"\b{re.escape(number)}")

@@ -7,7 +7,7 @@ together, and the narrowing ends last.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import LastStand, MachineSeen, Narrowed, Snapshot
@@ -36,6 +36,15 @@ def latest(records: Iterable[Narrowed | None]) -> Narrowed | None:
 def inside(cluster: Cluster, of: Narrowed) -> list[str]:
     """The machines of a narrowed ensemble, by name."""
     return [name for name, v in cluster.voters.items() if v.voter_id in of.voters]
+
+
+def can_elect(cluster: Cluster, some: Collection[str], of: Collection[str]) -> bool:
+    """Whether `some` of the voters `of` are sure to elect a leader. While a voter joins they need a
+    majority with it and without it: the one with the longest log may have either list.
+    """
+    up, every = ({cluster.voters[name].voter_id for name in names} for names in (some, of))
+    either = (every | {cluster.joining}, every - {cluster.joining})
+    return all(2 * len(up & one) > len(one - {0}) for one in either)
 
 
 def survivor(cluster: Cluster, stand: LastStand) -> str:

@@ -16,6 +16,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Partition, Snapshot
 from standfastctl.cluster.recovery import losses
 from standfastctl.cluster.recovery.ensemble import Refused
+from standfastctl.cluster.recovery.under_way import can_elect
 from standfastctl.cluster.roll.without import returned
 from standfastctl.cluster.words import Places, listed, places
 
@@ -103,7 +104,7 @@ def _without_quorum(cluster: Cluster, seen: Snapshot, again: str) -> Route | Ref
     if away := [name for name in unseen if name in cluster.without]:
         why = f"{cluster.quorum.title} has no quorum, and {listed(away)} may hold the newest data"
         return Refused(why, f"switch {listed(away)} on; otherwise run standfastctl status")
-    if 2 * len(holders) > len(members):
+    if can_elect(cluster, holders, members):
         why = f"{cluster.quorum.title} has no leader, although {listed(holders)} have its data"
         return Wait(why, f"standfastctl status; then {again}")
     if no := modes.of(cluster).refused.get("last-stand"):

@@ -20,6 +20,7 @@ from standfastctl.cluster.status.explain import Cause, Explain
 from standfastctl.cluster.status.overview import lag
 from standfastctl.cluster.status.way_back import way_back
 from standfastctl.cluster.status.writes import Writes, lives
+from standfastctl.cluster.voters.growth import awaited
 from standfastctl.cluster.words import Places, few, listed, places
 
 EXPIRED = "certificate has expired"  # OpenSSL's words
@@ -153,11 +154,14 @@ def ensemble(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     title, service, unit = cluster.quorum.title, cluster.quorum.service, cluster.quorum.unit
     voters = members(cluster, seen)
     here = [name for name in voters if name not in explain.away]
-    found = explain.together(service, here, explain.voter)
+    due = awaited(cluster, seen) if cluster.joining and not of else []
+    found = explain.together(service, (name for name in here if name not in due), explain.voter)
     marked = [name for name in here if name in seen.machines and seen.machines[name].left_out]
     if marked and not of:
         what = f"{title} on {listed(marked)} is still blocked by a last stand that has ended"
         found.insert(0, Cause(what, f"standfast ensemble whole on {listed(marked)}, as root"))
+    if cluster.joining:
+        return found  # the lists differ for a known reason
     others = len(voters) - 1
     silent = sum(explain.voter(name) is not None for name in voters)
     leaders = health.leading(seen.voters)

@@ -13,7 +13,7 @@ process, or a consumer that is down while others take over, is reported but cost
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
@@ -34,6 +34,7 @@ from standfastctl.cluster.status.notes import notes, ranked
 from standfastctl.cluster.status.stored import consumers
 from standfastctl.cluster.status.unseen import undecided, unseen
 from standfastctl.cluster.status.writes import Writes
+from standfastctl.cluster.voters.growth import MOVE, Growth, following, growth, obstacle, within
 from standfastctl.cluster.words import listed
 
 
@@ -73,6 +74,30 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     """Judge a snapshot. `steps` is what a roll has to do (cluster.roll.due), and `missing` what a
     deploy has to stage. Both are empty if they are unknown.
     """
+    if found := growth(cluster, seen):
+        return _growing(cluster, seen, steps, found)
+    return _judged(cluster, seen, steps, missing)
+
+
+def _growing(cluster: Cluster, seen: Snapshot, steps: Steps, found: Growth) -> Verdict:
+    """Judge the voters that there are. move-voter comes after the repairs that it would wait for,
+    and takes the place of a deploy and a roll, which refuse meanwhile.
+    """
+    down = {at: s for at, s in steps.items() if s.down and s.service != cluster.quorum.service}
+    judged = _judged(found.now, within(found.now, seen), down, {})
+    told = following(cluster, found, seen)
+    own = Cause(told.why, told.next)
+    barred = ("standfastctl deploy", "standfastctl roll")
+    rest = [replace(cause, do=MOVE) if cause.do in barred else cause for cause in judged.causes]
+    first = (found.unnamed or found.outdated) and obstacle(cluster, found, seen) in (None, told)
+    every = (own, *rest) if first else (*rest, own)
+    if judged.state != "full":
+        return replace(judged, causes=every)
+    word = "all partitions accept writes, but the voters are not the inventory's"
+    return Verdict("degraded", word, every)
+
+
+def _judged(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) -> Verdict:
     explain, writes = Explain(cluster, seen, steps), Writes(cluster, seen)
     deployed = seen.machines.keys() - set(explain.bare)
     if explain.bare and not (deployed or explain.gone or explain.new or serves(seen)):

@@ -13,7 +13,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.recovery import losses
 from standfastctl.cluster.recovery.ensemble import Refused
-from standfastctl.cluster.recovery.under_way import narrowed
+from standfastctl.cluster.recovery.under_way import can_elect, narrowed
 from standfastctl.cluster.replace.route import Loss, Route, Wait, command, route
 from standfastctl.cluster.status.explain import Cause, Explain
 from standfastctl.cluster.words import listed
@@ -48,7 +48,7 @@ def _silent(cluster: Cluster, seen: Snapshot, explain: Explain, gone: list[str])
     what = f"{listed(gone)} {'is' if len(gone) == 1 else 'are'} unreachable"
     do = f"switch {listed(gone)} on, or fix the network; {DESTROYED}"
     holders = losses.holders(cluster, seen)
-    minority = holders and 2 * len(holders) <= len(cluster.voters)
+    minority = holders and not can_elect(cluster, holders, cluster.voters)
     writes = any(losses.has_log(seen, name) for name in cluster.hosts)
     offered = "last-stand" not in modes.of(cluster).refused
     if offered and minority and writes and not (explain.led or narrowed(seen.machines.values())):
@@ -88,7 +88,7 @@ def _no_data(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
     """Report that too few voters hold data to elect a leader, though all machines are there."""
     members, holders = losses.members(cluster, seen), losses.holders(cluster, seen)
     unseen = any(name not in seen.machines for name in members)
-    if explain.led or unseen or 2 * len(holders) > len(members):
+    if explain.led or unseen or can_elect(cluster, holders, members):
         return []
     if no := modes.of(cluster).refused.get("last-stand"):
         return [Cause(f"too few voters have {cluster.quorum.title}'s data; {no.why}", no.instead)]

@@ -43,6 +43,9 @@ def main(host: str, clean: bool, dry: bool, rate: str, yes: bool) -> int:
     ensemble.chosen(cluster, "remove", host, cluster.hosts)
     leaving = cluster.hosts[host]
     cluster = replace(cluster, without=cluster.without - {host})  # it must be seen to be gone
+    if leaving.voter_id and modes.of(cluster).static:
+        why = f"{host} has a vote, and {modes.REMOVAL.why}"
+        connect.die(f"remove: refused: {why}\nnext: {modes.REMOVAL.instead}")
     if leaving.voter_id:
         connect.die(
             f"remove: refused: {host} has a vote, and a voter's host cannot be removed "
@@ -85,9 +88,10 @@ def _refuse_a_voter(cluster: Cluster, host: Host) -> None:
         why = f"{cluster.quorum.title} has no leader to say who votes"
         connect.die(f"remove: refused: {why}\nnext: standfastctl status")
     if voting:
+        static = modes.of(cluster).static
         connect.die(
             f"remove: refused: {host.name} still votes in the running ensemble, though not in the "
-            f"inventory\nnext: {modes.advice(cluster, 'move-voter')}"
+            f"inventory\nnext: {modes.REMOVAL.instead if static else 'standfastctl move-voter'}"
         )
 
 

@@ -24,6 +24,7 @@ from standfastctl.cluster.roll import gates
 from standfastctl.cluster.roll.due import Due, due, following, not_staged
 from standfastctl.cluster.roll.without import held_back, waits
 from standfastctl.cluster.status.explain import open_ports, serves, unreached
+from standfastctl.cluster.voters import growth
 from standfastctl.cluster.words import listed
 from standfastctl.errors import ending
 from standfastctl.queries import ask
@@ -185,6 +186,9 @@ class Roll:
             connect.die(f"{self.task}: {unreached(self.cluster)}: {open_ports(self.cluster)}")
         if found := last_stand.refusals(self.cluster, seen):
             connect.die("\n".join(f"{self.task}: refused: {one}" for one in found))
+        if not self.cluster.joining and (growing := growth.growth(self.cluster, seen)):
+            told = growth.following(self.cluster, growing, seen)
+            connect.die(f"{self.task}: refused: {told.why}\nnext: {told.next}")
         if missing := self.missing(seen):
             connect.die(
                 f"roll: inventory changes are not deployed yet ({names_of(missing)}): "

@@ -158,6 +158,7 @@ def test_a_discard_asks_first_on_a_terminal(
     command, words, terminal, answer, goes_on, run, monkeypatch
 ):
     monkeypatch.setattr(connect, "begin", lambda _: lab())
+    monkeypatch.setattr(connect, "cluster", lab)
     monkeypatch.setattr(tasks, "refuse_unsupported", lambda _: None)
     monkeypatch.setattr(ensemble, "look", lambda _: sys.exit(77))
     monkeypatch.setattr(replace, "Replacement", lambda *_: sys.exit(77))

@@ -9,16 +9,14 @@ from standfastctl import connect
 from standfastctl.cluster import modes
 from standfastctl.commands import COMMANDS
 from standfastctl.tasks.secure import secure
-from standfastctl.tasks.voters import move
 from tests.unit.verify_base import lab
 
 
-@pytest.mark.parametrize(("name", "module"), [("move-voter", move), ("secure", secure)])
 @pytest.mark.parametrize("metadata", modes.MODES)
-def test_it_runs_with_zookeeper_alone(name, module, metadata, monkeypatch, capsys):
-    cluster = replace(lab(), metadata=metadata)
+def test_secure_runs_with_zookeeper_alone(metadata, monkeypatch, capsys):
+    cluster, name = replace(lab(), metadata=metadata), "secure"
     monkeypatch.setattr(connect, "cluster", lambda: cluster)
-    monkeypatch.setattr(module, "main", lambda *_: 7)
+    monkeypatch.setattr(secure, "main", lambda *_: 7)
     with pytest.raises(SystemExit) as ended:
         COMMANDS[name].task.body(Context())
     said, advice = capsys.readouterr().err, modes.advice(cluster, name)
@@ -32,4 +30,4 @@ def test_it_runs_with_zookeeper_alone(name, module, metadata, monkeypatch, capsy
 
 
 def test_the_table_names_only_commands():
-    assert COMMANDS.keys() >= modes.LIMITED
+    assert COMMANDS.keys() >= modes.LIMITED | modes.REPAIRS

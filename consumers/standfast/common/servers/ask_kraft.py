@@ -42,7 +42,7 @@ def trouble(node: int, own: QuorumState, states: Collection[QuorumState]) -> str
     leader = next((s for s in states if s.is_leader and (s.leader, s.epoch) == same), None)
     if leader is None or trouble(own.leader, leader, states):
         return f"follows controller {own.leader}, which is inactive or unreachable"
-    if node not in leader.voters:
+    if node not in (*leader.voters, *leader.observers):  # one that joins is an observer at first
         return "is not among the active controller's voters"
     behind = leader.caught_up_ago.get(node, math.inf)
     return "" if behind <= LAG else "has not caught up with the active controller"

@@ -48,7 +48,7 @@ class Controller:
         return int(node) - CONTROLLER_IDS
 
     def known(self) -> set[int]:
-        return set(_listed(self._settings().get(VOTERS, "")))
+        return set(self._addresses())  # a voter that is being added may be in the staged list only
 
     def narrowed(self, voters: Sequence[int]) -> list[str]:
         lines = (self._places.set / self.file).read_text(encoding="utf-8").splitlines()
@@ -169,14 +169,10 @@ class Controller:
 def serving(address: str, every: Sequence[str], timeout: float) -> tuple[str, frozenset[int]]:
     """Return a controller's mode and the numbers of the voters in its file; ("", {}) if it does not
     serve. Addresses are "ID@HOST:PORT". Raises OSError if it does not answer.
-
-    One that rejoins follows while its leader still takes it for an observer.
     """
     own, node = describe(address, timeout), int(address.partition("@")[0])
     leader = {at: at for at in every if at.startswith(f"{own.leader}@")}
-    states = questions.each(describe, leader, timeout).values()
-    wider = [state._replace(voters={**state.observers, **state.voters}) for state in states]
-    if ask_kraft.trouble(node, own, wider):
+    if ask_kraft.trouble(node, own, questions.each(describe, leader, timeout).values()):
         return "", frozenset()
     members = frozenset(_listed(configured(address, VOTERS, timeout)))
     return "leader" if own.is_leader else "follower", members

@@ -11,12 +11,14 @@ import re
 import time
 from typing import TYPE_CHECKING
 
-from standfast.common.kraft.controllers import Controllers, QuorumState, describe
+from standfast import textfile
+from standfast.common.kraft.controllers import Controllers, QuorumState, configured, describe
 from standfast.common.servers import questions
+from standfast.common.servers.ask_kraft import VOTERS
 from standfast.errors import UserError
 from standfast.host.ensemble.ensemble import FORKED, Places
 from standfast.host.gate import held, voter
-from standfast.host.on_disk import formatted, metadata_log
+from standfast.host.on_disk import formatted, layout, metadata_log
 from standfast.host.on_disk.aside import STAMP
 from standfast.host.on_disk.layout import CONTROLLER_IDS
 from standfast.host.on_disk.small_files import META
@@ -28,6 +30,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 CAUSE = "gate-kafka-controller"
+SET = layout.SETS / "kafka-controller/current"
+WIDER = "wider-quorum"  # in its home: a voter list of the others, which its own has fallen behind
 FRESH = 2.0  # seconds since a voter's last fetch, for its offset to count: it may be damaged too
 
 
@@ -51,23 +55,30 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
     )
     new = not (data / metadata_log.FOLDER).exists()
 
-    places, number = Places(home=home), args.id - CONTROLLER_IDS
+    places, number = Places(set=SET, home=home), args.id - CONTROLLER_IDS
+    # A voter that is being added may lead, and be in the staged list only.
+    known = _others(places.staged("controller.properties").get(VOTERS, "")) | others
+    asked = {at.partition("@")[2]: at for node, at in known.items() if node != args.id}
     partners = places.partners(number)
     record = places.record()
-    if record and number in record.voters:
-        others = {node: at for node, at in others.items() if node - CONTROLLER_IDS in partners}
+    if inside := bool(record and number in record.voters):
+        others = {node: at for node, at in known.items() if node - CONTROLLER_IDS in partners}
     elif new:  # it may join a quorum that lacks only itself, as a voter that is being added does
         partners = _numbers(others)
     leaders: dict[str, QuorumState] = {}
+    answering: dict[str, str] = {}
 
     def serving() -> dict[str, frozenset[int]]:
         leaders.clear()
-        asked = {at.partition("@")[2]: at for at in _others(args.others).values()}
         answers = questions.each(describe, asked, voter.PATIENCE)
+        answering.update((at, asked[at]) for at in answers)
         leaders.update((at, state) for at, state in answers.items() if state.is_leader)
-        return {at: _numbers(state.voters) for at, state in leaders.items()}
+        rivals = {at: of for at, of in leaders.items() if fault or not _joins(of, others, log)}
+        return {at: _numbers(state.voters) for at, state in rivals.items()}
 
     if why := voter.left_out(places, number, partners, serving, args.deadline):
+        return why
+    if not inside and (why := _outdated(home / WIDER, {args.id, *others}, answering)):
         return why
     counted = max((committed_on(state, args.id) for state in leaders.values()), default=0)
     if not fault and log.end < counted:
@@ -79,6 +90,33 @@ def _refusal(args: argparse.Namespace, home: Path) -> str:
         return _refilled(args, home, others, identity, fault)
     formatted.remember(data, identity)
     held.over(home, CAUSE, f"voter {args.id} starts")
+    return ""
+
+
+def _joins(leader: QuorumState, others: Collection[int], log: metadata_log.Log) -> bool:
+    """Whether a controller is being added, and has restarted before its leader counts it. The
+    leader of a last stand that left it out is in a far later epoch than its log.
+    """
+    recent = not log.end or 0 <= leader.epoch - log.epoch < metadata_log.JUMP // 2
+    return recent and set(leader.voters) == set(others)
+
+
+def _outdated(note: Path, own: set[int], answering: dict[str, str]) -> str:
+    """Return why a controller must not start with its `own` voters, if another has two more; else
+    "". Majorities of such lists need not overlap. The finding is noted, because the other one may
+    be away at the next start. Raises OSError.
+    """
+    theirs = questions.each(lambda at, t: configured(at, VOTERS, t), answering, voter.PATIENCE)
+    noted = note.read_text(encoding="utf-8") if note.exists() else ""
+    for listed in (noted, *theirs.values()):
+        if len({int(node) for node in re.findall(r"(\d+)@", listed)} - own) > 1:
+            if listed != noted:
+                textfile.write(note, listed)
+            return (
+                f"its files are from before the quorum grew to {listed}, and it could elect a "
+                "second leader; standfastctl move-voter updates them"
+            )
+    note.unlink(missing_ok=True)
     return ""
 
 
@@ -148,7 +186,10 @@ def dispensable(state: QuorumState, node: int, others: Collection[int]) -> bool:
         for other in others
         if state.voters.get(other, -1) >= needed and state.fetched_ago.get(other, FRESH) < FRESH
     ]
-    return state.high_watermark >= 0 and 2 * len(holders) > len(others) + 1
+    # While a voter is added, a majority of the leader's list meets every majority of the longer.
+    lacks_one = node in state.voters and len({node, *others} ^ state.voters.keys()) == 1
+    voters = min(len(others) + 1, len(state.voters)) if lacks_one else len(others) + 1
+    return state.high_watermark >= 0 and 2 * len(holders) > voters
 
 
 def committed_on(state: QuorumState, node: int) -> int:

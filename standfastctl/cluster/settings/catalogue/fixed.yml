@@ -62,7 +62,7 @@ voters:
     voters are restarted one by one, and meanwhile the old ones count as well as the new: they could
     elect two leaders
   instead: >-
-    standfastctl move-voter: it adds new voters and stops old ones, one at a time
+    standfastctl move-voter: it changes them one at a time, and resumes if it was interrupted
 log.dirs:
   why: >-
     the broker would begin with an empty directory, and what only its disk holds would be gone from

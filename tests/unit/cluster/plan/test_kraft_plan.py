@@ -57,7 +57,7 @@ def test_the_controllers_port_and_the_ids_stay() -> None:
         "hosts.kafka1.voter_id": ("1", "9"),
         "voters": ("1 2 3 4 5", "2 3 4 5 9"),
     }
-    assert "move-voter" not in found[-1].instead
+    assert "only adds voters" in found[-1].why
 
 
 def test_a_voters_new_machine_may_bring_a_new_address() -> None:

@@ -108,7 +108,7 @@ STATES = {
     "lagging": (lag, "kafka-controller on kafka2 has not caught up, although"),
     "other voters": (
         lambda a: a["voters"]["kafka2"].update(members=MEMBERS[:3]),
-        "KRaft on kafka2 has a voter list that differs from the inventory; next: keep the deployed",
+        "on kafka2 has a voter list that differs from the inventory; next: standfastctl move-voter",
     ),
     "no quorum": (lose_quorum, "KRaft has no quorum: 2 of 5 voters are reachable, 3 are needed"),
     "no leader": (

@@ -59,6 +59,7 @@ def answering(monkeypatch: pytest.MonkeyPatch, **states: QuorumState) -> list[st
         ),
         (QuorumState(None, 7), LEADER, "knows no active controller"),
         (FOLLOWER, LEADER._replace(voters={1001: 90}), "is not among"),
+        (FOLLOWER, LEADER._replace(voters={1001: 90}, observers={1002: 90}), ""),
         (FOLLOWER, LEADER._replace(caught_up_ago={1002: 6.0}), "has not caught up"),
         (FOLLOWER, LEADER._replace(caught_up_ago={}), "has not caught up"),
         (LEADER._replace(leader=1002, epoch=6), LEADER, "is the leader of an old epoch"),

@@ -28,28 +28,28 @@ class Machine:
     """Controller 1001 of three, and the state of the others' leader."""
 
     def __init__(self, home: Path) -> None:
-        self.places = Places(narrowed=home / "narrowed", home=home)
+        self.places = Places(home / "current", narrowed=home / "narrowed", home=home)
         self.data = controller(home / "data")
         self.leader: QuorumState | None = None
         self.cluster = CLUSTER
+        self.theirs = "1001@a:1,1002@b:1,1003@c:1"  # the voter list in the others' files
 
     def ask(self, *_: object) -> QuorumState:
         if self.leader is None:
             raise ConnectionRefusedError
         return self.leader
 
-    def starts(self) -> bool:
+    def starts(self, others: str = "1002@b:1,1003@c:1") -> bool:
         words = [f"--data={self.data}", f"--aside={self.places.home}/damaged", f"--id={NODE}"]
-        return not main(
-            ["gate", "kafka-controller", *words, "--others=1002@b:1,1003@c:1", "--deadline=0"]
-        )
+        return not main(["gate", "kafka-controller", *words, f"--others={others}", "--deadline=0"])
 
 
 @pytest.fixture
 def it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     made = Machine(tmp_path)
-    monkeypatch.setattr(gate, "Places", lambda home: made.places)
+    monkeypatch.setattr(gate, "Places", lambda **_: made.places)
     monkeypatch.setattr(gate, "describe", made.ask)
+    monkeypatch.setattr(gate, "configured", lambda *_: made.theirs)
     others = SimpleNamespace(quorum=made.ask, cluster_id=lambda _: made.ask() and made.cluster)
     monkeypatch.setattr(gate, "Controllers", lambda _: nullcontext(others))
     return made
@@ -137,6 +137,42 @@ def test_an_empty_one_joins_a_quorum_that_lacks_only_itself(it: Machine, rejoins
         (it.places.narrowed / RECORD).write_text(Record((1, 2, 3), 1.0, "ops", 3, 11).dump())
     it.leader = leads(None, 20, 20)
     assert it.starts()
+
+
+def test_a_newcomer_may_restart_before_its_leader_counts_it(it: Machine) -> None:
+    it.leader = leads(None, 20, 20)
+    assert it.starts()
+    it.leader = it.leader._replace(epoch=metadata_log.of_voter(it.data).epoch + metadata_log.JUMP)
+    assert not it.starts(), "that is the leader of a last stand"
+
+
+def test_a_last_stand_that_a_newcomer_leads_is_noticed(it: Machine, monkeypatch) -> None:
+    (staged := it.places.home / "staged").mkdir()
+    (staged / "controller.properties").write_text(f"controller.quorum.voters={it.theirs},1004@d:1")
+    leader = leads(None, None, 20, 20)._replace(leader=1004)
+    answers = {"1004@d:1": leader}
+    monkeypatch.setattr(gate, "describe", lambda at, _: answers.get(at, QuorumState(1004, 7)))
+    assert not it.starts()
+    assert it.places.left_out.exists()
+
+
+def test_a_list_of_three_does_not_start_beside_one_of_five(it: Machine, capsys) -> None:
+    it.leader = QuorumState(1004, 7)  # the others follow a voter that it does not know
+    it.theirs += ",1004@d:1"
+    assert it.starts()
+    it.theirs += ",1005@e:1"
+    assert not it.starts()
+    it.leader = None
+    assert not it.starts(), "it remembers, while nobody answers"
+    assert "standfastctl move-voter" in capsys.readouterr().err
+    assert it.starts("1002@b:1,1003@c:1,1004@d:1,1005@e:1")
+    assert not (it.places.home / gate.WIDER).exists()
+
+
+def test_while_a_voter_is_added_a_majority_of_the_leaders_list_refills_another() -> None:
+    assert gate.dispensable(leads(-1, 20, 20), NODE, {1002, 1003, 1004})
+    assert not gate.dispensable(leads(-1, 20, 19), NODE, {1002, 1003, 1004})
+    assert not gate.dispensable(leads(-1, 20, 20), NODE, {1002, 1003, 1004, 1005})
 
 
 def test_one_with_another_history_is_refilled_once_the_others_serve(it):
