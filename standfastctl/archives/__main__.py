@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import platform
 import sys
 import tempfile
 import time
@@ -73,7 +72,7 @@ def build(release: str, relock: bool, with_names: bool, python: str | None = Non
         raise BuildError("SUITE", f"must be {' or '.join(RELEASES)}, is {release}")
     for service, built in java_archives(jars.HERE, relock).items():
         servers.link_superseded(service, built)
-    if (machine := platform.machine()) in crypto.CLASSIFIERS:  # a deploy builds any other
+    if (machine := pytree.PROCESSOR) in crypto.CLASSIFIERS:  # a deploy builds any other
         provider = artifacts.crypto_place(machine)
         _report(provider, partial(crypto.build, machine, provider))
     python = python or RELEASES[release].python

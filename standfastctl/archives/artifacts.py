@@ -5,7 +5,6 @@ unpacks them.
 from __future__ import annotations
 
 import hashlib
-import platform
 import re
 from functools import cache
 from pathlib import Path
@@ -162,7 +161,7 @@ def script_archive(script: Program, python: str, machine: str, glibc: int = pytr
 
 def _tree(name: str, python: str, machine: str) -> Path:
     """A tree's archive; one for another kind of machine than the controller says so."""
-    other = "" if machine == platform.machine() else f"-{machine}"
+    other = "" if machine == pytree.PROCESSOR else f"-{machine}"
     return OUT / f"{name}-{pytree.tag(python)}{other}.tar"
 
 

@@ -34,6 +34,7 @@ CODE = (Path(__file__), Path(__file__).with_name("requirements.py"))  # what bui
 GLIBC = needs.GLIBC[1]  # no wheel may ask for a newer glibc 2 than every host has
 EPOCH = str(archive.MTIME)
 PIP_SECONDS = 600
+PROCESSOR = platform.machine().replace("arm64", "aarch64")  # this machine's, as Linux names it
 _LAUNCHER = """\
 #!{folder}/python3 -IS
 import os
@@ -55,7 +56,7 @@ def tag(python: str) -> str:
     return "cp" + python.replace(".", "")
 
 
-def build_host(python: str, out: Path, machine: str = platform.machine()) -> bool:
+def build_host(python: str, out: Path, machine: str = PROCESSOR) -> bool:
     """Make `out` (a tar) of our own programs; False where it was up to date."""
     lock = CONSUMERS / "requirements.lock"
     files = sources()
@@ -84,7 +85,7 @@ def build_tree(
     requirements: Path,
     python: str,
     out: Path,
-    machine: str = platform.machine(),
+    machine: str = PROCESSOR,
     glibc: int = GLIBC,
 ) -> Path:
     """Make `out`, a tar of what a user's own requirements file asks for; returns `out`.
@@ -226,16 +227,20 @@ def pip(arguments: list[str], place: str, environment: dict[str, str] | None = N
     """Run pip. Raises BuildError at `place`."""
     command = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-input", *arguments]
     try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, timeout=PIP_SECONDS, env=environment
-        )
+        # Only its log says why pip skipped an index.
+        with tempfile.NamedTemporaryFile("r", errors="replace") as log:
+            command += [f"--log={log.name}"] * (arguments[0] == "download")
+            done = subprocess.run(
+                command, capture_output=True, text=True, timeout=PIP_SECONDS, env=environment
+            )
+            skipped = "".join(line for line in log if "Could not fetch URL" in line)
     except subprocess.TimeoutExpired:
         what = (
             f"pip {arguments[0]} was not done after {PIP_SECONDS} s: is the network slow? Run again"
         )
         raise BuildError(place, what) from None
     if done.returncode != 0:
-        raise BuildError(place, _reason(done.stdout + done.stderr))
+        raise BuildError(place, _reason(done.stdout + done.stderr + skipped))
 
 
 def _reason(output: str) -> str:
@@ -249,6 +254,13 @@ def _reason(output: str) -> str:
         return (
             f"{match[1]}: what was fetched differs from its locked hash; not used. Run again, once"
         )
+    if match := re.search(r"\b(40[13]) Client Error", output):
+        where = "in index-url (`pip config list`) or in ~/.netrc"
+        return f"pip's index refused the login (HTTP {match[1]}): put a valid one {where}"
+    if "CERTIFICATE_VERIFY_FAILED" in output:
+        return "pip does not trust its index's certificate: name the CA's file in PIP_CERT"
+    if match := re.search(r"\b(5\d\d) (Server Error|error responses)", output):
+        return f"pip's index answered with HTTP {match[1]}: check the mirror, and run again"
     if re.search(r"NewConnectionError|NameResolutionError|ConnectTimeout|ProxyError", output):
         return "pip cannot reach its index: is the network in order? Run again"
     if "Hashes are required" in output:

@@ -14,7 +14,6 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import platform
 import shlex
 import sys
 import tempfile
@@ -48,7 +47,7 @@ def main(to: str, python: str, requirements: str, processor: str, inventory: str
         then = "run it on a machine with a network, in a clone or after `pipx install`"
         raise RefusedError("this Standfast was installed from a bundle, and cannot download", then)
     pythons = _chosen("--python", python or ",".join(PYTHONS), PYTHONS)
-    machines = _chosen("--processor", processor or platform.machine(), crypto.CLASSIFIERS)
+    machines = _chosen("--processor", processor or pytree.PROCESSOR, crypto.CLASSIFIERS)
     files = [Path(name).expanduser().absolute() for name in requirements.split(",") if name]
     for file in files:
         if not file.is_file():

@@ -62,6 +62,8 @@ def install(bundle: ZipFile, prefix: Path, shared: bool) -> str:
     """
     manifest = json.loads(bundle.read("manifest.json"))
     machine, processors = platform.machine(), manifest["options"]["processor"]
+    if sys.platform != "linux":
+        raise Refused("a bundle holds wheels for Linux only: install Standfast with pipx here")
     if machine not in processors:
         option = f"--processor={','.join([*processors, machine])}"
         raise Refused(f"this bundle is not for {machine}: make one by standfastctl bundle {option}")

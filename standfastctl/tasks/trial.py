@@ -6,7 +6,6 @@ After `pipx install`, only this program's own Python has `standfast` and pytest,
 from __future__ import annotations
 
 import os
-import platform
 import subprocess
 import sys
 import tarfile
@@ -15,6 +14,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from standfastctl import connect
+from standfastctl.archives import pytree
 from standfastctl.archives.artifacts import script_archive
 from standfastctl.cluster.model import Handler
 from standfastctl.errors import die
@@ -73,7 +73,7 @@ def _tests(name: str, files: list[Path]) -> list[str]:
 def _libraries(consumer: Handler, folder: Path) -> Path:
     """Unpack the consumer's requirements, built as for a host with this machine's Python."""
     python = f"{sys.version_info.major}.{sys.version_info.minor}"
-    with tarfile.open(script_archive(consumer, python, platform.machine())) as archive:
+    with tarfile.open(script_archive(consumer, python, pytree.PROCESSOR)) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder)
     return folder / "lib"
