@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-
 from standfastctl import connect
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.health import services as health
@@ -37,11 +35,10 @@ def test_every_process_has_the_limits_of_its_unit(looks: Looks, managed: str) ->
 def test_no_service_can_do_more_than_it_needs(looks: Looks, managed: str) -> None:
     """confined by systemd"""
     cluster = connect.cluster()
-    command = "systemd-analyze security --no-pager --json=short"
+    command = "systemd-analyze security --no-pager"  # --json came in systemd 250
     try:
-        answer = json.loads(machines.run(cluster, cluster.managed[managed], command))
-        rated = {row["unit"]: float(row["exposure"]) for row in answer}
-    except (OSError, ValueError, KeyError, TypeError) as error:
+        rated = health.ratings(machines.run(cluster, cluster.managed[managed], command))
+    except OSError as error:
         unasked(managed, error)
     hold(health.exposed([s.unit for s in looks.sets(managed) if s.unit], rated))
 

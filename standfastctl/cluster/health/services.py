@@ -5,6 +5,7 @@ Each check is a pure function of what was seen over SSH, and returns findings.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from itertools import zip_longest
 
@@ -147,6 +148,11 @@ def native_crypto(server: str, mapped: str) -> list[Finding]:
     found = "Java's built-in TLS, which takes more CPU"
     where = f"standfastctl roll, if it is stale; otherwise journalctl -u {server}"
     return [Finding(f"{server}.service", "TLS through the native library", found, where)]
+
+
+def ratings(table: str) -> dict[str, float]:
+    """Return each unit's exposure from the table that `systemd-analyze security` prints."""
+    return {unit: float(rated) for unit, rated in re.findall(r"(?m)^(\S+) +(\d+\.\d) ", table)}
 
 
 def exposed(units: Iterable[str], rated: Mapping[str, float]) -> list[Finding]:
