@@ -20,7 +20,7 @@ metadata: zookeeper
 # The user needs sudo without a password. Unknown host keys are refused: fetch them once with
 # `ssh-keyscan`, and compare the fingerprints.
 ssh:
-  user: ops
+  user: ops                               # default: as each person's ssh chooses
   # port: 2222                            # default: ssh_config's, or 22
   # Replaces ~/.ssh/config, for other names, ports, keys or jump hosts. `Host kafka1` takes precedence
   # over `Host 10.0.0.*`. Without a HostName, the machine's address below is used.

@@ -261,6 +261,12 @@ def _some(value: object) -> object:
     return value
 
 
+def _one_group(value: object) -> object:
+    if str(value).endswith("*"):
+        raise ValueError("must be one name (a prefix goes into the list `groups`)")
+    return value
+
+
 def _words(value: object) -> object:
     if isinstance(value, str) or value == []:
         raise ValueError("must be a list of words, such as [fence_ipmilan, --ip, 10.0.1.11]")
@@ -300,6 +306,7 @@ Days = Annotated[int, Field(le=3650, description="a number of days such as 7")]
 BrokerId = Annotated[int, Field(ge=0, le=1000, description="the broker's number, 0 to 1000")]
 VoterId = Annotated[int, Field(ge=1, le=255, description="the voter's number, 1 to 255")]
 KafkaName = Annotated[str, AfterValidator(KAFKA_NAME)]
+Group = Annotated[KafkaName, BeforeValidator(_one_group)]
 Rack = Annotated[str, AfterValidator(RACK)]
 Words = Annotated[tuple[Text, ...], Field(strict=False), BeforeValidator(_some)]
 Fence = Annotated[tuple[Text, ...], Field(strict=False), BeforeValidator(_words)]

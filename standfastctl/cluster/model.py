@@ -41,7 +41,7 @@ EXTERNAL = "EXTERNAL"  # the brokers' listener for a second network
 class Ssh:
     """How the controller reaches the machines. Paths are absolute; None means SSH's own default."""
 
-    user: fields.User
+    user: fields.User | None = None
     port: fields.AnyPort | None = None
     config: fields.File | None = None
     known_hosts: fields.File | None = None
@@ -368,7 +368,7 @@ class Application:
     name: str
     writes: fields.Topics = ()
     reads: fields.Topics = ()
-    group: fields.KafkaName = ""
+    group: fields.Group = ""
     transactional: fields.KafkaName = ""
     quota: fields.Quota = field(default_factory=fields.Quota)
     password_file: fields.File | None = None

@@ -62,17 +62,14 @@ def main(
         die(f"init: --ssh-config: there is no file {ssh_config}", code=2)
     machines = [*brokers, *voters]
     options = [_ssh_options(name, address, config) for name, address in machines]
-    users = sorted({user or one["user"] for one in options})
-    if len(users) > 1:
-        die(f"init: ssh would log in as {' and '.join(users)}: choose one with --user", code=2)
-    ssh = f"user: {_scalar(users[0])}"
+    ssh = [f"user: {_scalar(user)}"] if user else []
     if config:
         inside = config.is_relative_to(folder.resolve())
-        ssh += f", config: {_scalar(config.relative_to(folder.resolve()) if inside else config)}"
+        ssh += [f"config: {_scalar(config.relative_to(folder.resolve()) if inside else config)}"]
     sources = {_source(address) for _, address in machines} if hosts else {None}
     template = Path(__file__).with_name("production.yml.j2").read_text("utf-8")
     text = jinja2.Template(template, trim_blocks=True, keep_trailing_newline=True).render(
-        ssh=f"{{{ssh}}}",
+        ssh=f"{{{', '.join(ssh)}}}",
         controllers=sorted(filter(None, sources)) or [PLACEHOLDER_NETWORK],
         ports=sorted({int(one["port"]) for one in options}),
         example=read(HOME / EXAMPLE),

@@ -31,7 +31,7 @@ Inventory:
   databases: "Lab only: machines on which Standfast installs PostgreSQL, by host name."
 
 Ssh:
-  user: The login user, who needs sudo without a password.
+  user: "One login for everybody, which needs sudo without a password. Default: as each person's `ssh` chooses."
   port: "The port of sshd. Default: ssh_config's, or 22."
   config: "An ssh_config for other names, keys or jump hosts. Default: `~/.ssh/config`."
   known_hosts: "The machines' host keys; an unknown key is refused. Default: `~/.ssh/known_hosts`."

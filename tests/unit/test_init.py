@@ -29,7 +29,7 @@ def create(tmp_path, monkeypatch):
 def test_the_inventory_needs_no_editing(create, tmp_path, capsys):
     cluster = create("a=10.0.0.11,10.0.0.12,c=10.0.0.13", "10.0.0.14,10.0.0.15")
     assert list(cluster.voters) == ["a", "kafka2", "c", "witness1", "witness2"]
-    assert cluster.tls and not cluster.is_lab and cluster.ssh.user == "ops"
+    assert cluster.tls and not cluster.is_lab and cluster.ssh.user is None
     assert (cluster.firewall.controllers, cluster.firewall.ssh_ports) == (("10.0.9.5",), (22, 2222))
     assert project.inventories(tmp_path / "new") == [cluster.path]
     assert cluster.consumers["large-trades"].handler == "large_trades:handle"
@@ -82,7 +82,6 @@ def test_loopback_is_no_address_for_the_firewall():
         ({"hosts": f"{THREE},kafka1=10.0.0.14"}, "kafka1"),
         ({"hosts": f"{THREE},-x=10.0.0.14"}, "a name has lower-case letters"),
         ({"witnesses": "10.0.0.14"}, "two or none"),
-        ({"witnesses": "10.0.0.14,10.1.0.1"}, "choose one with --user"),
         ({"user": "a, port: 1"}, "ssh.user"),
         ({"metadata": "raft"}, "--metadata: must be zookeeper or kraft, is raft"),
     ],

@@ -15,11 +15,11 @@ from standfastctl.cluster.inventory.fit import fit, values
 from standfastctl.cluster.problems import Problem, no_such, shown
 
 E = TypeVar("E")
-REQUIRED = ("name", "ssh", "promise", "hosts", "kafka", "topics", "consumers")
+REQUIRED = ("name", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
     "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
-    "metadata", "zookeeper", "controller",
+    "metadata", "zookeeper", "controller", "ssh",
 )  # fmt: skip
 # The section and the ports that only one mode has.
 ONLY = {
@@ -147,7 +147,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
         d, raw.get("name"), "name", r"[a-z][a-z0-9-]{0,30}", "hyphens, no more than 31 of them"
     )
     d.lab = _name(d, raw.get("lab"), "lab", r"[a-z][a-z0-9]{0,11}", "no more than 12 of them")
-    d.ssh = _one(d, "ssh", model.Ssh)
+    d.ssh = d.fit(model.Ssh, raw.get("ssh") or {}, "ssh")
     d.promise = _one(d, "promise", model.Promise)
     d.kafka = _one(d, "kafka", model.Server)
     if "zookeeper" in d.modes:

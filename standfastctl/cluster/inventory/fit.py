@@ -96,12 +96,14 @@ def _problem(error: ErrorDetails, path: str, model: type[BaseModel]) -> Problem:
         return Problem(
             path, "unknown key; inventory/production.example.yml shows what belongs there"
         )
+    mapping = "must be a mapping" + " (write `name: value`, not `name=value`)" * ("=" in str(value))
     words: dict[str, str] = {
         "int_type": "must be a whole number",
         "string_type": "must be text",
         "bool_type": "must be true or false",
         "tuple_type": "must be a list",
-        "mapping_type": "must be a mapping",
+        "mapping_type": mapping,
+        "dict_type": mapping,
         "greater_than_equal": f"must be at least {limits.get('ge')}",
         "less_than_equal": f"must be at most {limits.get('le')}",
         "value_error": str(limits.get("error", "")),

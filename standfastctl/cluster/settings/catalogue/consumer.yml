@@ -72,7 +72,7 @@ also_checked:
   - name: session.timeout.ms
     limit: {at_least: 6000, why: "the brokers accept no shorter session (group.min.session.timeout.ms)"}
   - name: group.protocol
-    limit: {equals: classic, why: "brokers on ZooKeeper do not know the new protocol"}
+    limit: {equals: classic, why: "every consumer gets Standfast's session.timeout.ms and heartbeat.interval.ms, which librdkafka refuses with the new protocol; on KRaft, a program under `applications` may use it"}
   - name: broker.address.family
     limit: {one_of: [any, v4], why: "the machines have IPv4 addresses"}
   - name: api.version.request
