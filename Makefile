@@ -128,7 +128,10 @@ LONG_LAB := --long-mode $$lab --tier long $(LAB_FOLDERS)
 RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
   $(if $(MINUTES),--long-until $$(($(shell date +%s) + 60 * $(MINUTES))))
 
-test-long: setup dist ## all other tests: many hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
+build/openssh: # an sshd that is not installed, and so opens no port
+	@micromamba create --quiet --yes --prefix $(CURDIR)/$@ --channel conda-forge --override-channels openssh
+
+test-long: setup dist build/openssh ## all other tests: many hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
 	@sh setup.sh servers kcat chromium vde
 	@failed=0; run() { $(RESUME) "$$@" || { [ $$? != 2 ] || exit 2; failed=1; }; }; \
 	  run -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT); run $(DRILL) $(LONG_SERVERS); \

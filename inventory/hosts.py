@@ -7,17 +7,11 @@ from standfastctl.tasks.plan import try_clients as _tryclients
 
 _cluster = _connect.begin("deploy to", may_be_new=True)
 _tryclients.check(_cluster)
-_files = _connect.ssh_files(_cluster)
-_ssh = {
-    "ssh_config_file": str(_files.plain),
-    "ssh_known_hosts_file": str(_files.known_hosts),
-    # pyinfra's own default takes a key it has never seen.
-    "ssh_strict_host_key_checking": "yes",
-}
+_connect.carry_pyinfra(_cluster)
 
 
 def _hosts(machines):
-    return [(name, dict(_ssh)) for name in machines if name not in _cluster.without]
+    return [name for name in machines if name not in _cluster.without]
 
 
 node = _hosts(_cluster.nodes)

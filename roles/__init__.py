@@ -6,10 +6,10 @@ import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import cache, wraps
-from typing import ParamSpec, TypeVar
+from typing import IO, ParamSpec, TypeVar
 
 from pyinfra import host
-from pyinfra.api import FactBase
+from pyinfra.api import FactBase, FileUploadCommand
 from pyinfra.api.exceptions import DeployError, FactProcessError
 from pyinfra.api.host import Host
 
@@ -17,7 +17,7 @@ from standfastctl.archives.artifacts import artifacts as artifacts_of
 from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
 from standfastctl.cluster.model import Machine
-from standfastctl.connect import cluster
+from standfastctl.connect import cluster, user
 from standfastctl.tasks.deploy import repairs
 
 P = ParamSpec("P")
@@ -43,6 +43,14 @@ def once(of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
                 of.connect(raise_exceptions=True)
             _facts[key] = of.get_fact(fact, **arguments)
         return _facts[key]  # type: ignore[return-value]
+
+
+def upload(source: str | IO[str], to: str) -> FileUploadCommand:
+    """Upload a file. It passes through /tmp as the login user, under a name of that account's own:
+    nobody could overwrite what a colleague's interrupted deploy left there.
+    """
+    staged = host.get_temp_filename(f"{user(cluster(), host.name)} {to}")
+    return FileUploadCommand(source, to, remote_temp_filename=staged)
 
 
 class Outputs(FactBase[list[str]]):

@@ -33,11 +33,16 @@ MIN_RTT = slice(148, 152)  # tcpi_min_rtt in Linux's struct tcp_info, in microse
 _round_trips: dict[str, float] = {}  # seconds, by peer
 
 
-def observe(peer: str, sock: socket.socket) -> None:
-    """Note a connection's round trip. The kernel measures it, so a busy process does not."""
+def observe(peer: str, sock: socket.socket, began: float) -> None:
+    """Note the round trip of a new connection. Linux measures it, so a busy process does not.
+    Elsewhere it is the time since the connect `began`, a time.monotonic().
+    """
     import socket
     import sys
 
+    if not hasattr(socket, "TCP_INFO"):
+        note(peer, time.monotonic() - began)
+        return
     info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, MIN_RTT.stop)
     if 0 < (microseconds := int.from_bytes(info[MIN_RTT], sys.byteorder)) < 2**32 - 1:
         note(peer, microseconds / 1e6)

@@ -32,7 +32,7 @@ def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | FileU
         return
     for artifact, path in missing.items():
         upload = f"/var/tmp/standfast-{path.name}"
-        yield FileUploadCommand(str(path), upload)
+        yield roles.upload(str(path), upload)
         yield " && ".join(commands(artifact, upload, sha256(path)))
     for artifact in links:
         new = f"{artifact.link}.new"

@@ -58,6 +58,6 @@ def hosts_file(addresses: Mapping[str, str]) -> Iterator[str | FileUploadCommand
         host.noop("the hosts file names every machine")
         return
     wanted = with_machines(host.get_fact(HostsFile), addresses)  # others may have changed it since
-    yield FileUploadCommand(io.StringIO(wanted), "/etc/.hosts.standfast")
+    yield roles.upload(io.StringIO(wanted), "/etc/.hosts.standfast")
     move = "chmod 644 /etc/.hosts.standfast && mv /etc/.hosts.standfast /etc/hosts"
     yield f"{move} && {roles.relabel('/etc/hosts')}"

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from pyinfra import host
 from pyinfra.api import FileUploadCommand, operation
 
-from roles import until
+from roles import until, upload
 from roles.postgresql.facts import Serving
 
 SETTINGS = "conf.d/standfast.conf"
@@ -31,7 +31,7 @@ def serve(
         host.noop("PostgreSQL runs what is configured")
         return
     if stale:
-        yield FileUploadCommand(io.StringIO(settings), f"{folder}/{SETTINGS}")
+        yield upload(io.StringIO(settings), f"{folder}/{SETTINGS}")
         yield f"chmod 644 {folder}/{SETTINGS}"
     if missing:
         yield f"printf '%s\\n' {shlex.join(missing)} >> {folder}/pg_hba.conf"

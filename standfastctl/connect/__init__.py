@@ -19,6 +19,7 @@ from standfastctl.connect.ssh import (
     CONNECT_SECONDS,
     anew,
     answered_since,
+    carry_pyinfra,
     each,
     ended,
     read_ssh_anew,
@@ -27,6 +28,7 @@ from standfastctl.connect.ssh import (
     session,
     ssh_files,
     sudo_refused,
+    user,
     way,
 )
 from standfastctl.errors import die
@@ -42,6 +44,7 @@ __all__ = [
     "anew",
     "answered_since",
     "begin",
+    "carry_pyinfra",
     "cluster",
     "consumer",
     "die",
@@ -58,6 +61,7 @@ __all__ = [
     "ssh_files",
     "sudo_refused",
     "topic_log",
+    "user",
     "way",
     "zookeeper_answer",
 ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import threading
+import time
 from collections.abc import Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -28,9 +29,9 @@ def measure(cluster: Cluster) -> None:
     ended = threading.Semaphore(0)
 
     def connect(name: str, address: str) -> None:
-        place = address, cluster.ports.kafka
+        place, began = (address, cluster.ports.kafka), time.monotonic()
         with suppress(OSError), socket.create_connection(place, deadlines.CONNECT) as sock:
-            deadlines.observe(name, sock)
+            deadlines.observe(name, sock, began)
         ended.release()
 
     hosts = cluster.there(cluster.hosts)

@@ -6,17 +6,13 @@ import atexit
 import logging
 import re
 import shutil
-import socket
 import subprocess
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
-from functools import cache
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from functools import cache, partial
+from typing import TYPE_CHECKING, TypeVar
 
 from standfast import deadlines
 from standfastctl.cluster.model import Cluster
@@ -48,7 +44,7 @@ def ssh_files(cluster: Cluster) -> sshsettings.Files:
     """
     with _reading:
         if (key := _inputs(cluster)) not in _files:
-            folder = Path(tempfile.mkdtemp(prefix="standfast-ssh-"))
+            folder = sshsettings.new_folder()
             atexit.register(shutil.rmtree, folder, ignore_errors=True)
             try:
                 _files[key] = sshsettings.write(cluster, folder)
@@ -67,6 +63,18 @@ def read_ssh_anew() -> None:
         _files.clear()
 
 
+def carry_pyinfra(cluster: Cluster) -> None:
+    """Have pyinfra connect through OpenSSH. It takes another connector only from an installed
+    package, so its client is replaced.
+    """
+    from pyinfra.connectors import ssh as connector
+
+    from standfastctl.connect.openssh import Client
+
+    # Its connection carries the lock, and is never reopened: hence the longer time.
+    connector.SSHClient = partial(Client, ssh_files(cluster), deadlines.answering)  # type: ignore
+
+
 def ready(cluster: Cluster, host: Host) -> None:
     """Prepare pyinfra's connection for a deploy. Raises DeployError if `sudo -n` fails: pyinfra
     would otherwise ask the user for a password, once per machine.
@@ -74,52 +82,30 @@ def ready(cluster: Cluster, host: Host) -> None:
     from pyinfra.api.exceptions import DeployError
 
     client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
-    if transport := client.get_transport():
-        # It carries the lock, and is never reopened.
-        _at_once(host.name, transport.sock, deadlines.answering)
     _, output, errors = client.exec_command("sudo -n true", timeout=2 * deadlines.answering())
     if output.channel.recv_exit_status():
         said = errors.read().decode(errors="replace").strip()
-        raise DeployError(f"{host.name}: {sudo_refused(cluster, said) or said}")
+        raise DeployError(f"{host.name}: {sudo_refused(cluster, host.name, said) or said}")
 
 
-def sudo_refused(cluster: Cluster, said: str) -> str:
+def user(cluster: Cluster, name: str) -> str:
+    """Return the account that ssh logs in to on a machine."""
+    return cluster.ssh.user or ssh_files(cluster).options[name]["user"]
+
+
+def sudo_refused(cluster: Cluster, name: str, said: str) -> str:
     """Return the remedy if `sudo -n` said that it wants a password; otherwise ""."""
     if not re.search(r"^sudo\S*: .*(password|authentication)", said, re.M):
         return ""
-    user = cluster.ssh.user
-    line = f"echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/standfast"
-    return f"{user} may not use sudo without a password; as root there: {line}"
-
-
-def _at_once(name: str, sock: Any, seconds: Callable[[], float]) -> None:
-    """Turn off Nagle's algorithm, which paramiko leaves on: a command takes 3 ms instead of 45. A
-    jump host's pipe is no socket, and is left alone.
-    """
-    if hasattr(sock, "setsockopt"):
-        deadlines.observe(name, sock)
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # Data sent to a dead machine fails after `seconds`, instead of after minutes.
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, round(1000 * seconds()))
-
-
-def _made(cluster: Cluster, name: str) -> Connection:
-    """A connection to a machine, opened lazily, that refuses a host key it does not know."""
-    import paramiko
-    from fabric import Config, Connection
-
-    files = ssh_files(cluster)
-    connection = Connection(name, config=Config(runtime_ssh_path=str(files.plain)))
-    # fabric adds unknown keys by itself and never reads known_hosts (fabric issue 2071).
-    connection.client.load_host_keys(str(files.known_hosts))
-    connection.client.set_missing_host_key_policy(paramiko.RejectPolicy())
-    return connection
+    who = user(cluster, name)
+    line = f"echo '{who} ALL=(ALL) NOPASSWD: ALL' >> /etc/sudoers.d/standfast"
+    return f"{who} may not use sudo without a password; as root there: {line}"
 
 
 def way(cluster: Cluster, name: str) -> tuple[str, int, bool]:
     """Return SSH's route to a machine: address, port, and whether it uses a jump host."""
-    connection = _made(cluster, name)
-    return connection.host, connection.port, bool(connection.gateway)
+    found = ssh_files(cluster).options[name]
+    return found["hostname"], int(found["port"]), "proxyjump" in found or "proxycommand" in found
 
 
 class _Kept:
@@ -146,11 +132,11 @@ def _connected(cluster: Cluster, name: str) -> Connection:
     with kept.opening:
         if kept.connection:
             try:
-                # A dead machine ends this sooner: see _at_once.
+                # A dead machine ends this sooner: see openssh.Client.
                 began = time.monotonic()
                 kept.connection.transport.open_session(timeout=deadlines.answering()).close()
                 kept.answered = time.monotonic()
-                if kept.connection.gateway:  # no socket of ours leads there
+                if way(cluster, name)[2]:  # no socket of ours leads there
                     deadlines.note(name, kept.answered - began)
                 return kept.connection
             except (OSError, EOFError, AttributeError, paramiko.SSHException):
@@ -162,22 +148,15 @@ def _connected(cluster: Cluster, name: str) -> Connection:
 
 
 def _opened(cluster: Cluster, name: str) -> Connection:
-    """Log in to a machine. paramiko has one timeout for a dead machine and for a busy sshd, so the
-    socket is connected here.
-    """
-    connection = _made(cluster, name)
-    with ExitStack() as unless_open:
-        if not connection.gateway:
-            place = connection.host, connection.port
-            sock = socket.create_connection(place, deadlines.connecting())
-            connection.connect_kwargs["sock"] = unless_open.enter_context(sock)
-            _at_once(name, sock, deadlines.connecting)
-        # A frozen host accepts connections, but never answers on them.
-        connection.connect_timeout = seconds = deadlines.answering()
-        connection.connect_kwargs.update(banner_timeout=seconds, auth_timeout=seconds)
-        connection.open()
-        unless_open.pop_all()
-    connection.transport.set_keepalive(600)  # finds a machine that died under an audit
+    """Log in to a machine."""
+    from fabric import Config, Connection
+    from paramiko import SSHConfig
+
+    from standfastctl.connect.openssh import Client
+
+    connection = Connection(name, config=Config(ssh_config=SSHConfig()))  # it is for ssh to read
+    connection.client = Client(ssh_files(cluster), deadlines.connecting)
+    connection.open()
     return connection
 
 
@@ -230,7 +209,7 @@ def ended(cluster: Cluster, name: str, command: str, seconds: float = 30) -> Res
     except Exception as error:  # fabric, paramiko and socket raise each their own
         why = next(iter(str(error).strip().splitlines()), type(error).__name__)
         raise Unreachable(f"{name}: unreachable over SSH: {why}") from error
-    if refused := sudo_refused(cluster, result.stderr):
+    if refused := sudo_refused(cluster, name, result.stderr):
         raise RemoteError(f"{name}: {refused}")
     return result
 

@@ -1,67 +1,72 @@
-"""How the machines are reached over SSH, read in one place for all three tools that connect.
-
-OpenSSH itself reads the user's ssh_config and known_hosts. testinfra runs ssh; pyinfra and fabric
-have readers of their own, which know no `Match` and no certificate authority, and take the rest in
-two other ways. So these two get OpenSSH's answers, plain.
+"""The one ssh_config by which every `ssh` of a command reaches the machines: the inventory's
+settings, then the user's own. Only OpenSSH reads it, and the user's known_hosts.
 """
 
 from __future__ import annotations
 
-import re
 import subprocess
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+import tempfile
+from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-from standfastctl.cluster.model import Cluster, Machine, Ssh
+from standfastctl.cluster.model import Cluster
 from standfastctl.errors import RefusedError, ToolError
 
 SECONDS = 10  # for one answer of ssh
-LONGEST_SOCKET = 90  # a socket's path has 107 bytes at most, and ssh adds 17 while it binds
+# A socket's path has 103 bytes at most on macOS. ssh adds 17 while it binds, and we add 32.
+LONGEST_TMPDIR = 54
 DEFAULTS = ("~/.ssh/config", "/etc/ssh/ssh_config")
-PUBLIC_KEYS = "cat /etc/ssh/ssh_host_*_key.pub"
-Options = Mapping[str, Sequence[str]]  # an option of ssh_config, in lower case, and its values
+NOBODY = "0-standfast"  # a name that no ssh_config has settings for
+Options = Mapping[str, str]  # by an option of ssh_config, in lower case, its value
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Files:
-    """An ssh_config for ssh itself, and one for paramiko, with the machines' keys.
-
-    In both each machine is a `Host` by its name.
-    """
+    """An ssh_config in which each machine is a `Host` by its name, and what ssh makes of it."""
 
     openssh: Path
-    plain: Path
-    known_hosts: Path
+    options: Mapping[str, Options]
+
+
+def new_folder() -> Path:
+    """Make a private folder for the ssh_config and for ssh's control sockets."""
+    short = len(tempfile.gettempdir().encode()) <= LONGEST_TMPDIR
+    return Path(tempfile.mkdtemp(prefix="standfast-ssh-", dir=None if short else "/tmp"))
 
 
 def write(cluster: Cluster, folder: Path) -> Files:
-    """Write the files for all machines of `cluster` into `folder`. Raises OSError, with one
+    """Write the ssh_config for all machines of `cluster` into `folder`. Raises OSError, with one
     sentence, where ssh cannot read what the inventory names.
     """
-    files = Files(folder / "openssh", folder / "plain", folder / "known_hosts")
-    files.openssh.write_text(_for_openssh(cluster.ssh, cluster.machines, folder))
+    if (own := cluster.ssh.config) and not own.is_file():
+        raise RefusedError(f"ssh.config: there is no file {own}")
+    config = folder / "openssh"
+    includes = [f'Include "{path}"' for path in ([own] if own else DEFAULTS)]
+    config.write_text("\n".join(["CanonicalizeHostname no", "ControlPath none", *includes]))
+    # What is set for a machine's name holds. Without any, it is reached as by `ssh ADDRESS`.
+    theirs = _options(config, [NOBODY, *cluster.machines])
+    unnamed = [
+        name
+        for name, machine in cluster.machines.items()
+        if name != machine.address and theirs[name] == {**theirs[NOBODY], "hostname": name}
+    ]
+    config.write_text(_for_openssh(cluster, includes, unnamed, folder))
+    return Files(config, _options(config, cluster.machines))
 
-    def read(name: str) -> tuple[str, str]:
-        options = _options(files.openssh, name)
-        return _for_paramiko(files.openssh, name, options), _keys(files.openssh, name, options)
 
-    with ThreadPoolExecutor(max_workers=len(cluster.machines)) as pool:
-        configs, keys = zip(*pool.map(read, cluster.machines), strict=True)
-    files.plain.write_text("".join(configs))
-    files.known_hosts.write_text("".join(keys))
-    return files
-
-
-def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine], folder: Path) -> str:
+def _for_openssh(
+    cluster: Cluster, includes: Iterable[str], unnamed: Iterable[str], folder: Path
+) -> str:
     """The first value of an option holds: the inventory's, then what the user's file has for the
     machine's name, then what it has for the address.
     """
-    if ssh.config and not ssh.config.is_file():
-        raise RefusedError(f"ssh.config: there is no file {ssh.config}")
-    lines = [f"Host {' '.join(machines)}", f"User {ssh.user}"]
+    ssh = cluster.ssh
+    lines = [f"Host {' '.join(cluster.machines)}", "RemoteCommand none", "RequestTTY no"]
+    if ssh.user:
+        lines.append(f"User {ssh.user}")
     if ssh.port:
         lines.append(f"Port {ssh.port}")
     if ssh.known_hosts:
@@ -69,72 +74,46 @@ def _for_openssh(ssh: Ssh, machines: Mapping[str, Machine], folder: Path) -> str
     # ssh reads the file again once it knows the address: for `Host 10.0.0.*`.
     lines += ["CanonicalizeHostname yes", "Host *", "BatchMode yes", "StrictHostKeyChecking yes"]
     lines += ["ServerAliveInterval 2", "ServerAliveCountMax 4"]
-    lines += [f'Include "{path}"' for path in ([ssh.config] if ssh.config else DEFAULTS)]
-    for number, (name, machine) in enumerate(machines.items()):
+    lines += [" !".join(["Host *", *unnamed]), *includes]
+    for name, machine in cluster.machines.items():
         lines += [f"Host {name}", f"HostName {machine.address}"]
-        # testinfra shares a connection only if this is set. Without it each command pays for a
-        # login, and from far away a clock cannot be read within half a second.
-        if len(socket := str(folder / str(number))) <= LONGEST_SOCKET:
-            lines.append('ControlPath "{}"'.format(socket.replace("%", "%%")))
+    # testinfra shares a connection only if this is set. Without it each command pays for a login,
+    # and from far away a clock cannot be read within half a second.
+    for number, name in enumerate(cluster.machines):
+        socket = str(folder / str(number)).replace("%", "%%")
+        lines += [f"Match canonical originalhost {name}", f'ControlPath "{socket}"']
     return "\n".join(lines) + "\n"
 
 
-def _options(config: Path, name: str) -> Options:
-    found: dict[str, list[str]] = defaultdict(list)
-    for line in _said("ssh", "-T", "-G", "-F", str(config), name).splitlines():
-        option, _, value = line.partition(" ")
-        found[option].append(value)
-    return found
+def _options(config: Path, names: Iterable[str]) -> dict[str, Options]:
+    def parsed(said: str) -> Options:
+        found: dict[str, str] = {}
+        for option, _, value in (line.partition(" ") for line in said.splitlines()):
+            found[option] = f"{found[option]} {value}" if option in found else value
+        found.pop("host", None)  # the name that was asked for
+        return found
+
+    names = list(names)
+    with ThreadPoolExecutor(max_workers=len(names)) as pool:
+        answers = pool.map(partial(_said, "ssh", "-T", "-G", "-F", str(config)), names)
+        return dict(zip(names, map(parsed, answers), strict=True))
 
 
-def _for_paramiko(config: Path, name: str, options: Options) -> str:
-    address, port = options["hostname"][0], options["port"][0]
-    lines = [f"Host {name}", f"HostName {address}", f"Port {port}", f"User {options['user'][0]}"]
-    # Of a key that is not there paramiko would complain, whatever else is wrong.
-    keys = [key for key in options["identityfile"] if "%" in key or Path(key).expanduser().exists()]
-    lines += [f"IdentityFile {key}" for key in keys]
-    lines += [f"IdentityAgent {agent}" for agent in options["identityagent"]]
-    for jumps in options["proxyjump"]:
-        *first, last = jumps.split(",")
-        through = f"-J {','.join(first)} " if first else ""
-        target = f"ssh://{last.removeprefix('ssh://')}"
-        lines.append(f"ProxyCommand ssh -F {config} {through}-W [{address}]:{port} {target}")
-    lines += [f"ProxyCommand {command}" for command in options["proxycommand"]]
-    return "\n".join(lines) + "\n"
-
-
-def _keys(config: Path, name: str, options: Options) -> str:
-    """The lines of a known_hosts for one machine, its keys alone."""
-    address, port = options["hostname"][0], options["port"][0]
-    entry = address if port == "22" else f"[{address}]:{port}"
-    files = " ".join([*options["userknownhostsfile"], *options["globalknownhostsfile"]]).split()
+def known_keys(options: Options) -> list[str]:
+    """The keys, each "type base64", that the known_hosts files have for a machine."""
+    address, port = options["hostname"], options["port"]
+    files = f"{options['userknownhostsfile']} {options['globalknownhostsfile']}".split()
     there = [file for file in files if Path(file).is_file()]
     # As ssh has it: a key that is known without the port will do.
-    names = options["hostkeyalias"] or dict.fromkeys((entry, address))
-    found = [_known(known, there) for known in names]
-    keys = next((keys for keys, _ in found if keys), [])
-    if not keys and any(authority for _, authority in found):
-        # paramiko knows no certificates: over a connection that ssh trusts, the machine tells.
-        command = ["ssh", "-T", "-F", str(config), "-o", "ConnectTimeout=5", name, PUBLIC_KEYS]
-        try:
-            keys = re.findall(r"^((?:ssh|ecdsa)-\S+ \S+)", _said(*command), re.M)
-        except OSError:
-            return ""  # whoever connects says what is wrong
-    return "".join(f"{entry} {key}\n" for key in keys)
-
-
-def _known(name: str, files: Sequence[str]) -> tuple[list[str], bool]:
-    """The keys, each "type base64", that known_hosts files have for a name, and whether they have a
-    certificate authority for it.
-    """
-    found: dict[str, list[list[str]]] = {"": [], "@revoked": [], "@cert-authority": []}
-    for file in files:
-        for line in _said("ssh-keygen", "-F", name, "-f", file, fails=1).splitlines():
-            marker, *words = line.split() if line.startswith("@") else ("", *line.split())
-            if words[0] != "#":
-                found[marker].append(words[1:3])
-    keys = [" ".join(key) for key in found[""] if key not in found["@revoked"]]
-    return keys, bool(found["@cert-authority"])
+    names = [address] if port == "22" else [f"[{address}]:{port}", address]
+    for name in [options["hostkeyalias"]] if "hostkeyalias" in options else names:
+        said = "".join(_said("ssh-keygen", "-F", name, "-f", file, fails=1) for file in there)
+        lines = [line.split() for line in said.splitlines()]
+        revoked = [words[2:4] for words in lines if words[0] == "@revoked"]
+        keys = [words[1:3] for words in lines if words[0][0] not in "#@"]
+        if valid := [" ".join(key) for key in keys if key not in revoked]:
+            return valid
+    return []
 
 
 def _said(*command: str, fails: int = 0) -> str:

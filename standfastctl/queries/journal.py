@@ -137,7 +137,7 @@ class Journal:
             errors += channel.recv_stderr(1 << 16) if channel.recv_stderr_ready() else b""
             said = errors.decode(errors="replace").strip()
             why = f"journalctl exited with {channel.exit_status}: {said.rpartition(chr(10))[2]}"
-            why = connect.sudo_refused(self.cluster, said) or why.removesuffix(": ")
+            why = connect.sudo_refused(self.cluster, self.host, said) or why.removesuffix(": ")
             raise RemoteError(f"{self.host}: {why}")
 
 

@@ -93,9 +93,13 @@ def announce(cluster: Cluster, doing: str) -> None:
     """Log who begins what on each machine that answers, as the lock does. This is for a change that
     takes no lock, because it must not wait for a roll.
     """
-    line = f"begins: {doing} by {me()}, as {cluster.ssh.user}, {revision()}"
-    command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
-    connect.each(cluster.present, lambda name: connect.run(cluster, name, command, ANSWER))
+
+    def log(name: str) -> None:
+        line = f"begins: {doing} by {me()}, as {connect.user(cluster, name)}, {revision()}"
+        command = f"logger -t standfast -p authpriv.notice -- {shlex.quote(line)}"
+        connect.run(cluster, name, command, ANSWER)
+
+    connect.each(cluster.present, log)
 
 
 class Lock:

@@ -65,7 +65,7 @@ def run(
         raise OSError(f"no answer within {seconds:g} s")
     if done.rc:
         raise OSError(
-            connect.sudo_refused(cluster, done.stderr)
+            connect.sudo_refused(cluster, machine.name, done.stderr)
             or last_line(done.stderr)
             or f"ended with {done.rc}"
         )

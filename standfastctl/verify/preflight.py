@@ -77,7 +77,7 @@ class Preflight:
 
     def ssh(self) -> None:
         """Is there a way in?"""
-        of, user = self.machines, self.cluster.ssh.user
+        of, user = self.machines, partial(connect.user, self.cluster)
         # What `true` prints is a greeting, and would stand in every answer.
         printed = connect.each(
             of, lambda name: machines.run(self.cluster, of[name], "true", sudo=False)
@@ -85,7 +85,7 @@ class Preflight:
         for name, said in printed.items():
             if isinstance(said, OSError):
                 self.lost[name] = OSError("not reached")
-                self.cell("ssh", "a session", name, [reach.no_session(user, of[name], said)])
+                self.cell("ssh", "a session", name, [reach.no_session(user(name), of[name], said)])
                 continue
             self.cell("ssh", "a session", name, [])
             self.cell("ssh", "nothing printed but answers", name, reach.silent(said))
@@ -96,12 +96,11 @@ class Preflight:
                 reach.way(of[name], *connect.way(self.cluster, name)),
             )
         there = [name for name in of if name not in self.lost]
-        # paramiko cannot use every key that ssh can.
         for name, tried in connect.each(
             there, lambda name: connect.session(self.cluster, name).close()
         ).items():
             lost = isinstance(tried, OSError)
-            found = [reach.no_session(user, of[name], tried)] if lost else []
+            found = [reach.no_session(user(name), of[name], tried)] if lost else []
             self.cell("ssh", "a session of pyinfra's and fabric's", name, found)
             if lost:
                 self.lost[name] = OSError("not reached by pyinfra and fabric")
@@ -110,7 +109,7 @@ class Preflight:
             there, lambda name: machines.run(self.cluster, of[name], "true")
         ).items():
             refused = isinstance(root, OSError)
-            self.cell("ssh", "sudo", name, [reach.no_sudo(user, root)] if refused else [])
+            self.cell("ssh", "sudo", name, [reach.no_sudo(user(name), root)] if refused else [])
             if refused:
                 self.lost[name] = OSError("no sudo")
 

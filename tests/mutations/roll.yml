@@ -128,20 +128,6 @@ roles/archives/operations.py:
       becomes: |-
         f"touch {new}/.whole",
 
-inventory/hosts.py:
-  tests: [../servers/test_sshsettings]
-  without:
-    - why: A deploy trusts no machine whose key it has never seen.
-      text: '"ssh_strict_host_key_checking": "yes"'
-      becomes: '"ssh_strict_host_key_checking": "accept-new"'
-
-standfastctl/connect/ssh.py:
-  tests: [../servers/test_sshsettings]
-  without:
-    - why: Nor does any other command.
-      text: paramiko.RejectPolicy()
-      becomes: paramiko.AutoAddPolicy()
-
 standfastctl/queries/ask.py:
   tests: [queries/test_ask]
   without:

@@ -1,7 +1,12 @@
 """An inventory whose three hosts answer over SSH on loopback."""
 
+import os
+import subprocess
+import sys
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
+from standfastctl import connect
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, make_key
 
@@ -31,3 +36,16 @@ def three(folder, *patches, **programs):
         ssh = f"ssh: {{config: {config}, known_hosts: {known}}}"
         less = "{witnesses: REMOVED, consumers: {mine: REMOVED}}"
         yield inventory_base.write(folder, ssh, less, *patches), machines
+
+
+def pyinfra(*words: str) -> subprocess.CompletedProcess[str]:
+    """pyinfra on the inventory, as `make deploy` runs it, with nobody at the keyboard."""
+    return subprocess.run(
+        [Path(sys.executable).with_name("pyinfra"), "-y", "inventory/hosts.py", *words],
+        cwd=connect.ROOT,
+        env={**os.environ, "PYTHONPATH": f"{connect.ROOT}:{connect.ROOT}/consumers"},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )

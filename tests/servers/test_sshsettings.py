@@ -5,7 +5,6 @@ that asks. pyinfra, fabric and testinfra each reach such machines, over real con
 from __future__ import annotations
 
 import os
-import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -13,12 +12,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from rich.console import Console
 
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.recovery.losses import CHANGED_KEY, UNKNOWN_KEY
 from standfastctl.connect import sshsettings
+from standfastctl.tasks.replace import host_key
 from standfastctl.verify import machines
+from tests.servers.ssh_hosts import BASH, pyinfra
 from tests.unit import inventory_base
 from tests.unit.ssh_base import Machine, acting_on, make_key
 
@@ -81,19 +84,6 @@ def test_testinfra_logs_in_once_where_the_users_config_shares_no_connection(lab)
     assert lab.machines["kafka1"].heard.count("jump") == 1
 
 
-def pyinfra(*words: str) -> subprocess.CompletedProcess[str]:
-    """pyinfra on the inventory, as `make deploy` runs it, with nobody at the keyboard."""
-    return subprocess.run(
-        [Path(sys.executable).with_name("pyinfra"), "-y", "inventory/hosts.py", *words],
-        cwd=connect.ROOT,
-        env={**os.environ, "PYTHONPATH": f"{connect.ROOT}:{connect.ROOT}/consumers"},
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-
-
 def test_pyinfra_reaches_all(lab: Lab) -> None:
     done = pyinfra("exec", "--", "echo here")
     assert done.returncode == 0, done.stdout
@@ -110,6 +100,47 @@ def test_no_tool_talks_to_a_machine_whose_key_was_never_seen(lab: Lab, tmp_path:
     assert done.returncode == 1
     assert "] Connected" not in done.stdout
     assert [machine.heard for machine in lab.machines.values()] == [[], [], []]
+
+
+def test_a_changed_key_is_told_from_that_of_a_jump_host(lab: Lab, tmp_path: Path) -> None:
+    known = tmp_path / "known_hosts"
+    other = make_key(tmp_path / "other")
+    known.write_text(known.read_text().replace(lab.machines["kafka1"].public, other))
+    said = connect.each(["kafka1", "kafka2"], lambda name: connect.run(lab.cluster, name, "true"))
+    assert CHANGED_KEY in str(said["kafka1"])
+    assert str(said["kafka2"]).endswith("its proxy: Host key verification failed.")
+    assert CHANGED_KEY not in str(said["kafka2"]) and UNKNOWN_KEY not in str(said["kafka2"])
+    assert [machine.heard for machine in lab.machines.values()] == [[], [], []]
+
+
+def test_replace_asks_nothing_about_a_key_with_a_certificate(lab: Lab) -> None:
+    host_key.take(lab.cluster, Console(), "kafka3", "")
+
+
+NOT_LINUX = """
+import importlib, socket
+from standfast import deadlines
+from standfastctl import connect
+from standfastctl.archives import pytree
+from standfastctl.tasks.lock import Lock
+assert not hasattr(socket, "TCP_INFO") and pytree.PROCESSOR == "aarch64"
+for file in connect.ROOT.glob("standfastctl/**/[!_]*.py"):
+    parts = file.relative_to(connect.ROOT).with_suffix("").parts
+    if not {"lab", "drills", "deployer", "reference", "wheel_hook"} & {*parts}:
+        importlib.import_module(".".join(parts))
+deadlines.CONNECT = deadlines.ANSWER = 60
+with Lock(cluster := connect.cluster(), ["kafka1"]) as lock:
+    assert lock.unbroken() and connect.run(cluster, "kafka1", "echo here") == "here\\n"
+assert deadlines.round_trip()
+"""
+
+
+def test_a_control_node_needs_no_call_of_linux_and_no_short_tmpdir(lab: Lab, tmp_path: Path):
+    lab.machines["kafka1"].program("bash", BASH)
+    (long := tmp_path / ("t" * 100)).mkdir()
+    path = f"{connect.ROOT}/tests/not_linux:{connect.ROOT}:{connect.ROOT}/consumers"
+    environment = {**os.environ, "PYTHONPATH": path, "TMPDIR": str(long)}
+    subprocess.run([sys.executable, "-c", NOT_LINUX], env=environment, check=True)
 
 
 def test_where_sudo_wants_a_password_each_tool_says_so_and_types_none(
@@ -148,14 +179,29 @@ def test_the_inventorys_port_and_what_is_set_for_an_address_hold(tmp_path: Path)
     ssh = f"ssh: {{port: 2222, config: {config}, known_hosts: {known}}}"
     cluster = inventory_base.loaded(tmp_path, ssh, "witnesses: REMOVED")
     files = sshsettings.write(cluster, tmp_path)
-    start = "HostName 10.0.0.{}\nPort 2222\nUser ops\nProxyCommand {} %h\n"
-    texts = re.split(r"^Host .*\n", files.plain.read_text(), flags=re.M)
-    assert texts == [
-        "",
-        *(start.format(*of) for of in ((11, "first"), (12, "second"), (13, "second"))),
+    found = [
+        (of["hostname"], of["port"], of["user"], of["proxycommand"], sshsettings.known_keys(of))
+        for of in files.options.values()
     ]
-    keys = files.known_hosts.read_text()
-    assert set(keys.splitlines()) == {f"[10.0.0.{n}]:2222 {public}" for n in (11, 12)}
+    assert found == [
+        ("10.0.0.11", "2222", "ops", "first %h", [public, public]),
+        ("10.0.0.12", "2222", "ops", "second %h", [public]),
+        ("10.0.0.13", "2222", "ops", "second %h", []),
+    ]
+
+
+def test_without_a_user_each_machine_has_the_one_that_ssh_chooses(tmp_path: Path) -> None:
+    config = tmp_path / "ssh_config"
+    config.write_text(
+        "Host kafka1\n User named\nHost 10.0.0.11 10.0.0.12\n User alice\n ControlPath /a/%h\n"
+        "Host *\n User anybody\n"
+    )
+    ssh = f"ssh: {{user: REMOVED, config: {config}}}"
+    cluster = inventory_base.loaded(tmp_path, ssh, "witnesses: REMOVED")
+    with acting_on(cluster):
+        assert [connect.user(cluster, n) for n in cluster.hosts] == ["named", "alice", "anybody"]
+        assert connect.ssh_files(cluster).options["kafka2"]["controlpath"] == "/a/10.0.0.12"
+    assert inventory_base.loaded(tmp_path, "ssh: REMOVED").ssh.user is None
 
 
 def test_an_ssh_config_that_ssh_refuses_is_one_sentence(tmp_path: Path) -> None:

@@ -141,8 +141,10 @@ class Machine:
         visitor = Visitor(self)
         with contextlib.suppress(paramiko.SSHException, EOFError, OSError):
             transport.start_server(server=visitor)
+            opened = []  # a channel that is collected closes
             while transport.is_active():
-                if (channel := transport.accept(1)) and channel.chanid in visitor.jumps:
+                opened.append(channel := transport.accept(1))
+                if channel and channel.chanid in visitor.jumps:
                     self.heard.append("jump")
                     _join(channel, visitor.jumps.pop(channel.chanid))
 

@@ -16,7 +16,6 @@ OPEN, REFUSED, SILENT = "open", "refused", "silent"  # what a knock at a port ma
 CONTROLLER = "the control node"
 # What ssh says, and what to do.
 SSH = {
-    "Authentication failed": "pyinfra and fabric need a key file: IdentityFile in ssh_config",
     "Permission denied": "ssh-copy-id {user}@{address}; or name another key in ssh_config",
     "Host key": "ssh-keyscan {address}: compare the fingerprint there, then add it to known_hosts",
     "refused": "is its sshd on another port? In the inventory ssh.port, in ssh_config Port",

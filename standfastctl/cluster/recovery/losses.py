@@ -15,7 +15,7 @@ from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import BARE, MachineSeen, Snapshot
 from standfastctl.cluster.recovery.under_way import inside, narrowed
 
-# How paramiko refuses a host key that differs from known_hosts, and one that is not in it.
+# How a login refuses a host key that differs from known_hosts, and one that is not in it.
 CHANGED_KEY, UNKNOWN_KEY = "does not match", "not found in known_hosts"
 EMPTY = 2**20  # bytes; with more, a broker has lost only meta.properties, which its gate restores
 

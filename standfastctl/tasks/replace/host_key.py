@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 from rich.console import Console
@@ -13,6 +14,7 @@ from standfast import textfile
 from standfastctl import connect, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.replace.known_hosts import fingerprint, renewed
+from standfastctl.connect.sshsettings import known_keys
 from standfastctl.errors import Unreachable
 
 SECONDS = 20.0  # for ssh to show the machine's key
@@ -25,8 +27,11 @@ def take(cluster: Cluster, console: Console, name: str, word: str) -> None:
     """
     line = offered(cluster, name)
     entry, _, key = line.partition(" ")
-    known = _known(cluster, name)
+    known = known_keys(connect.ssh_files(cluster).options[name])
     if key in known:
+        return
+    with suppress(Unreachable):  # ssh may trust it for its certificate
+        connect.session(cluster, name).close()
         return
     new, old = fingerprint(key), [fingerprint(one) for one in known]
     console.print(f"{name} has an unknown SSH host key:")
@@ -75,11 +80,3 @@ def offered(cluster: Cluster, name: str) -> str:
         if taken.exists():
             return taken.read_text().splitlines()[0]
     raise Unreachable(f"the new {name} is unreachable over SSH ({said}): is it switched on?")
-
-
-def _known(cluster: Cluster, name: str) -> list[str]:
-    """The keys that a machine may have, as far as ssh knows, each "type base64"."""
-    address, port, _ = connect.way(cluster, name)
-    entry = address if port == 22 else f"[{address}]:{port}"
-    lines = connect.ssh_files(cluster).known_hosts.read_text().splitlines()
-    return [key for at, _, key in (line.partition(" ") for line in lines) if at == entry]

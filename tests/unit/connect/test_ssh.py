@@ -33,7 +33,7 @@ def test_a_machine_that_hangs_is_one_sentence_without_a_traceback(
         )
         with acting_on(cluster):
             monkeypatch.setattr(deadlines, "ANSWER", 0.3)
-            with pytest.raises(OSError, match=r"hangs: .*SSH: .*(banner|session)") as error:
+            with pytest.raises(OSError, match=r"hangs: .*SSH: .*(banner|timed out)") as error:
                 connect.run(cluster, "hangs", "true", 1)
     assert "\n" not in str(error.value)
     assert capfd.readouterr() == ("", "")

@@ -377,3 +377,13 @@ def test_two_facts_at_once_share_one_login(monkeypatch):
     with ThreadPoolExecutor(2) as pool:
         assert list(pool.map(lambda fact: roles.once(host, fact), (int, str))) == ["int", "str"]
     assert host.logins == 1
+
+
+def test_two_accounts_stage_an_upload_under_different_names(monkeypatch):
+    def staged(account):
+        monkeypatch.setattr(roles, "user", lambda *_: account)
+        return roles.upload("archive", "/var/tmp/archive").remote_temp_filename
+
+    monkeypatch.setattr(roles, "cluster", lambda: None)
+    monkeypatch.setattr(roles, "host", SimpleNamespace(name="kafka1", get_temp_filename=str))
+    assert staged("alice") == staged("alice") != staged("bob")

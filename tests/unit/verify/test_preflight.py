@@ -263,7 +263,6 @@ def test_the_mode_of_selinux_is_read_from_the_kernel(
     ("why", "remedy"),
     [
         ("ops@198.18.0.11: Permission denied (publickey).", "ssh-copy-id ops@198.18.0.11"),
-        ("kafka1: unreachable over SSH: Authentication failed.", "need a key file"),
         ("Host key verification failed.", "ssh-keyscan 198.18.0.11"),
         ("connect to host 198.18.0.11 port 22: Connection refused", "ssh.port"),
         ("Could not resolve hostname kafka1.corp: Name or service not known", "HostName"),
