@@ -70,11 +70,12 @@ def main(as_json: bool) -> int:
         with ending("plan"):
             cluster = connect.begin("plan for", may_be_new=True)
             try_clients.check(cluster)
+            connect.ssh_files(cluster)  # invalid settings must end this thread, not a query's
             sets = rendered(cluster, producers=True, partly=False)
             seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
+            found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
     except SystemExit as end:  # the error is printed; 2 would mean that there is something to do
         return INTERRUPTED if end.code == INTERRUPTED else 1
-    found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
     if as_json:
         print(json.dumps(as_object(cluster, found), indent=2))
     else:

@@ -13,13 +13,14 @@ import pytest
 from standfastctl import __version__, cli, connect, paths, project, tasks
 from standfastctl.cli import usage
 from standfastctl.commands import COMMANDS, Group
-from standfastctl.connect import allow
+from standfastctl.connect import allow, inventory
 from standfastctl.tasks.plan import plan
 from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.replace import replace
 from standfastctl.tasks.status import status
 from tests.unit.verify_base import lab
 
+PLAN = plan.main
 VARIABLES = ("INVENTORY", "STANDFAST_PROJECT", "WITHOUT", "ALLOW", allow.RETRY)
 
 
@@ -199,3 +200,16 @@ def test_bash_completes_an_option():
     _complete_standfastctl standfastctl --on; echo "${COMPREPLY[@]}" """
     path = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     assert subprocess.check_output(["bash", "-c", script], env=os.environ | path) == b"--only\n"
+
+
+@pytest.mark.parametrize("text", ["", "name: [", "name: a\nhosts: 3\n", None])
+def test_plan_never_calls_an_invalid_inventory_a_change(text, run, tmp_path, monkeypatch):
+    monkeypatch.setattr(plan, "main", PLAN)
+    for name in ("cluster", "begin"):
+        monkeypatch.setattr(inventory, name, getattr(inventory, name).__wrapped__)
+    monkeypatch.setattr("standfastctl.connect.begin", inventory.begin)
+    monkeypatch.setattr(inventory.quick, "start", lambda: None)
+    if text is not None:
+        (tmp_path / "a.yml").write_text(text)
+    code, said = run("plan --inventory=a.yml")
+    assert (code, "a.yml" in said) == (1, True)
