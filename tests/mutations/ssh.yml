@@ -7,13 +7,6 @@ standfastctl/connect/sshsettings.py:
       text: '"StrictHostKeyChecking yes"'
       becomes: '"StrictHostKeyChecking accept-new"'
 
-inventory/hosts.py:
-  tests: [../servers/test_sshsettings]
-  without:
-    - why: pyinfra's own client takes any new key.
-      text: _connect.carry_pyinfra(_cluster)
-      becomes: ''
-
 standfastctl/connect/openssh.py:
   tests: [../servers/test_sshsettings, tasks/monitoring/test_logs]
   without:
