@@ -99,7 +99,8 @@ class Lab:
             hosts.remove_group(group)
             delay.remove(self.plan)
             for program in network.inhabitants(self.plan.title):
-                self.say(f"process {program} still lives in the network that is now gone")
+                if not program.endswith(" ssh"):  # a command's ssh logs out some seconds after it
+                    self.say(f"process {program} still lives in the network that is now gone")
             network.remove(self.plan)
             uplink.remove(self.plan)
             for folder in ("disks", "seeds", "packages"):
