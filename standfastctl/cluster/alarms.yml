@@ -143,7 +143,7 @@ disk:
   do: "`standfastctl status` names the topic that grows, and [the way out](operate/full-disks.md)"
 producers-held:
   means: the brokers' disks are nearly full, so Kafka refuses all writes; spools keep their records, and other producers get errors
-  after: at once
+  after: 0 s
   by: probe
   do: "`standfastctl status` names [the way out](operate/full-disks.md); writes resume by themselves once there is room"
 unsafe-topics:

@@ -220,7 +220,7 @@ def _carrying(
         with contextlib.suppress(OSError, ValueError):
             while data := read(65536):
                 write(data)
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError, EOFError):
             end()
 
     thread = threading.Thread(target=carry, daemon=True)

@@ -51,7 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Refill, and say what became of it."""
     config = load(args.config.absolute())
-    if args.skip is not None:
+    if getattr(args, "skip", None) is not None:
         skip(config, read(args.offsets, config), args.skip)
         return 0
     if not config.sink.kind:
