@@ -11,3 +11,5 @@ INSTALLED = (_PACKAGE / "home").is_dir()
 HOME = _PACKAGE / "home" if INSTALLED else _PACKAGE.parent
 # Where an inventory's relative paths begin and its commands run. It holds build/ and journal/.
 PROJECT = Path(os.environ.get("STANDFAST_PROJECT") or (Path.cwd() if INSTALLED else HOME)).resolve()
+# In a lab, whose network has no way out, this variable has the path of the machine's own.
+OUTSIDE = "STANDFAST_OUTSIDE"

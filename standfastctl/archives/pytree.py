@@ -27,7 +27,7 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.archives.requirements import for_hosts
 from standfastctl.cluster.files.layout import BIN
 from standfastctl.cluster.system import needs
-from standfastctl.paths import HOME, PROJECT
+from standfastctl.paths import HOME, OUTSIDE, PROJECT
 
 CONSUMERS = HOME / "consumers"
 CODE = (Path(__file__), Path(__file__).with_name("requirements.py"))  # what builds a tree
@@ -226,6 +226,8 @@ def _members(lib: Path) -> list[archive.Member]:
 def pip(arguments: list[str], place: str, environment: dict[str, str] | None = None) -> None:
     """Run pip. Raises BuildError at `place`."""
     command = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-input", *arguments]
+    if arguments[0] == "download" and (network := os.environ.get(OUTSIDE)):
+        command = ["nsenter", f"--net={network}", *command]
     try:
         # Only its log says why pip skipped an index.
         with tempfile.NamedTemporaryFile("r", errors="replace") as log:

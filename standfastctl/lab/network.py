@@ -5,12 +5,12 @@ import json
 import os
 import socket
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from standfastctl.lab.plan import Machine, Plan
 from standfastctl.lab.shell import LabError, run
-from standfastctl.paths import INSTALLED
+from standfastctl.paths import INSTALLED, OUTSIDE
 
 NAMESPACES = Path("/run/netns")
 CLONE_NEWNET = 0x40000000
@@ -34,6 +34,10 @@ def enter(lab: str) -> None:
     except OSError:
         how = "standfastctl demo" if INSTALLED else "make lab-up"
         raise LabError(f"lab {lab}", f"is not up: bring it up with `{how}`") from None
+    if OUTSIDE not in os.environ:
+        with suppress(OSError):  # only a download needs it. It stays open while this process lives
+            home = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+            os.environ[OUTSIDE] = f"/proc/{os.getpid()}/fd/{home}"
     try:
         setns(fd)
     except OSError as error:

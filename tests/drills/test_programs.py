@@ -18,7 +18,6 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.drills import hosts
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab, roll
-from standfastctl.drills.outside import outside
 from standfastctl.paths import HOME
 from tests.drills.common import staged, went_well
 from tests.lab.common import inventory_with
@@ -113,8 +112,7 @@ def test_a_deploy_fails_with_the_errors_of_new_programs_and_the_next_corrects_th
     cluster, inventory
 ):
     write("broken")
-    with outside():  # it downloads the locked dependency
-        failed = deploy(inventory)
+    failed = deploy(inventory)
     print(failed.text)
     assert failed.code == 1
     assert [error for error in ERRORS.values() if error not in failed.text] == []
