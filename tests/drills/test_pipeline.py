@@ -9,6 +9,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ import yaml
 
 from standfastctl import connect
 from standfastctl.cluster.roll.commands import sh
+from tests.drills.common import LITTLE, flowing
 from tests.lab.common import everywhere
 from tests.unit.ssh_base import make_key
 
@@ -117,7 +119,9 @@ def test_a_change_is_planned_and_then_made_live(team, cluster):
     assert re.search(r"begins: a deploy .* as ci,.*\n(.*\n)*begins: a roll .* as ci,", log)
 
 
-def test_the_night_leaves_a_backup_that_the_key_opens(team):
+def test_the_night_leaves_a_backup_that_the_key_opens(team, cluster):
+    with flowing(cluster, "pipeline", LITTLE):  # an audit without records fails
+        time.sleep(10)
     assert team.job("schedule").returncode == 0
     (backup,) = team.clone.glob("backup-*")
     script = f"gpg --batch --decrypt {shlex.quote(str(backup))} | tar -tz; gpgconf --kill all"

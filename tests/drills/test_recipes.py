@@ -7,7 +7,6 @@ import pytest
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.drills import hosts
-from standfastctl.drills.outside import outside
 from standfastctl.drills.wait import LONG, wait_until
 from tests.drills.common import LITTLE, flowing, staged
 from tests.lab.common import inventory_with
@@ -29,8 +28,7 @@ def test_each_copies_the_topic_though_it_and_a_broker_are_killed(cluster, tmp_pa
     }
     topics = {name: {"partitions": 3} for name in NAMES}
     inventory = inventory_with(cluster, tmp_path, consumers=consumers, topics=topics)
-    with outside():  # it downloads the libraries
-        staged(inventory)
+    staged(inventory)
     with flowing(cluster := load(inventory), "recipes", LITTLE) as stream:
         units = [*(f"consumer-{name}.service" for name in NAMES), "kafka.service"]
         for host, unit in zip(cluster.hosts, units, strict=True):

@@ -8,6 +8,7 @@ test needs it: by the saved one if there is one, else by a new one.
 from __future__ import annotations
 
 import shutil
+import time
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -116,7 +117,9 @@ class States:
         """Where there is a database, it and the hardened host install Java for all the others."""
         hardened = [machine.name for machine in self.lab.plan.machines if machine.hardened]
         bare = [*hardened, *self.cluster.databases] if self.cluster.databases else []
+        began = time.monotonic()
         anew(self.cluster, self.cluster.path, bare)
+        measured("new hosts", time.monotonic() - began)
         measured(f"first deploy; {len(bare)} hosts lacked Java", self.deploy())
         spoilt(self.lab).unlink()
 
@@ -135,6 +138,7 @@ class States:
         """Either is a crash of all machines at one instant: no disk is older than another. The
         authority's folder is saved with the disks.
         """
+        began = time.monotonic()
         with outside(), suppress(Late):  # a start gate may hold a service longer than a boot
             save_or_restore(SAVED)
         enter(self.cluster.lab)
@@ -146,6 +150,7 @@ class States:
 
         wait_until(running, 2 * LONG, "every service to run", every=2)
         until(self.cluster, "full")
+        measured(f"the lab's {save_or_restore.__name__}, until full", time.monotonic() - began)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self.failed |= report.failed
