@@ -130,13 +130,14 @@ def test_new_versions_and_a_new_secret_are_rolled_and_the_secret_shows_nowhere(c
     all_run(cluster, "2")
     host = next(iter(cluster.hosts))
     jar = hosts.unit(cluster, host, "consumer-jar.service").pid
-    search = "grep -ras s3cret /etc/standfast /run/standfast /proc/[0-9]*/environ"
+    # sudo puts the command line into the environment.
+    search = "grep -ras s3cr.t /etc/standfast /run/standfast /proc/[0-9]*/environ"
     assert "s3cret" in connect.run(cluster, host, f"sh -c '{search}; true'"), "root finds it"
     for who in ("runuser -u nobody --", f"nsenter -at {jar} -S $(id -u standfast)"):
         said += connect.run(cluster, host, f"sh -c '{who} sh -c \"{search}; true\"'")
     said += connect.run(cluster, host, "journalctl -q -o cat -u 'consumer-*' -u standfast-probe")
     said += connect.run(cluster, host, "systemctl show consumer-shell.service")
-    assert "s3cret" not in said
+    assert re.findall(".{0,200}s3cret", said) == []
 
 
 def test_a_version_that_crashes_is_rolled_back(cluster, inventory):

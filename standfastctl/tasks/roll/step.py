@@ -263,19 +263,23 @@ class Stepper:
         return snapshot(ask.everything(self.cluster, mine, parts, disks=False))
 
     def last_words(self, step: Due, began: float) -> list[Finding]:
-        """Return, as a finding, the first error that the process logged since its step began."""
+        """Return, as a finding, the first error that the process logged since its step began. A
+        user's program may word its errors in any way, so for it the last line stands in.
+        """
         since = f"{time.monotonic() - began + 1:.0f} seconds ago"
-        logged = f"journalctl -q --no-pager -o cat -u {step.unit} --since {shlex.quote(since)}"
+        logged = f"journalctl -q --no-pager -o cat --since {shlex.quote(since)}"
         first = "grep -m 1 -E 'ERROR|FATAL|Exception|Error:' || true"
-        try:
-            line = connect.run(
-                self.cluster, step.host, commands.sh(f"{logged} | {first}"), seconds=10
-            ).strip()
-        except OSError:
-            return []
-        line = line and without_secrets(line, self.cluster.consumers.get(step.service))
+        asked = {"no error in its log": f"{logged} -u {step.unit} | {first}"}
+        if step.service in self.cluster.programs:
+            asked["its log to go on"] = f"{logged} _SYSTEMD_UNIT={step.unit} | tail -n 1"
         where = f"journalctl -u {step.unit} on {step.host}"
-        return [Finding(step.unit, "no error in its log", line[:300], where)] if line else []
+        with suppress(OSError):
+            for expected, command in asked.items():
+                said = connect.run(self.cluster, step.host, commands.sh(command), seconds=10)
+                if line := said.strip():
+                    line = without_secrets(line, self.cluster.consumers.get(step.service))
+                    return [Finding(step.unit, expected, line[:300], where)]
+        return []
 
     def put_back(self, step: Due, unwell: Unwell) -> NoReturn:
         """Give a process back the set that it was last healthy with, and stop. Raises Stopped."""

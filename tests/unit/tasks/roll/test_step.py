@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -200,3 +201,13 @@ def test_a_new_version_of_a_script_is_watched_longer_on_its_first_host(monkeypat
     stepper.history.done.add(("kafka2", "large-trades"))
     stepper.settle(step)
     assert len(looks) == golive.STEADY + golive.CONSUMER_IN_A_ROW
+
+
+@pytest.mark.parametrize(("service", "found"), [("large-trades", ["expr: no"]), ("kafka", [])])
+def test_a_programs_last_line_stands_in_for_an_error(monkeypatch, service, found):
+    monkeypatch.setattr(
+        connect, "run", lambda *words, seconds: "expr: no\n" * ("tail" in words[-1])
+    )
+    step = SimpleNamespace(service=service, unit="some.service", host="kafka1")
+    said = Stepper.last_words(SimpleNamespace(cluster=verify_base.lab()), step, 0)
+    assert [finding.found for finding in said] == found
