@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from standfast import clients
+from standfast.common.servers import quotas
 from standfast.host.topics import command as topics
 from standfastctl.cluster.files.layout import IDENTITIES
 from standfastctl.cluster.files.render import file_sets
@@ -23,6 +24,7 @@ from standfastctl.connect import authority
 from standfastctl.verify import controllers, enforced
 from standfastctl.verify.strangers import VERSIONS, kept_out, let_in
 from tests.servers import kraft
+from tests.servers.ensemble import eventually
 from tests.unit.verify_base import ARTIFACTS
 
 pytestmark = pytest.mark.drill
@@ -97,3 +99,18 @@ def test_only_the_broker_answers_an_application_and_neither_a_stranger(
         assert subprocess.check_output(command, text=True, timeout=60).split() == answered
         for trusted in (None, tmp_path / "root" / SERVERS):
             assert not let_in(f"{host.address}:{port}", VERSIONS, trusted)
+
+
+def test_several_quotas_of_one_user_are_set_and_removed_at_once(cluster: Cluster) -> None:
+    brokers = [cluster.bootstrap]
+
+    def own() -> list[quotas.Quota]:
+        return [one for one in quotas.there(brokers, 30) if one.principal == "User:removed"]
+
+    for most in (10_000, 0):
+        both = [
+            quotas.Quota("User:removed", f"{who}_byte_rate", most)
+            for who in ("consumer", "producer")
+        ]
+        quotas.give(brokers, both, 30)
+        assert eventually(lambda wanted=both if most else []: own() == wanted)

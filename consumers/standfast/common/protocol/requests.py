@@ -205,10 +205,12 @@ def describe_client_quotas() -> Request:
 
 
 def alter_client_quotas(quotas: Iterable[tuple[str, str, float]]) -> Request:
-    """Set each (user, key, value); the value 0 removes it."""
+    """Set each (user, key, value); the value 0 removes it. KRaft takes one entry for a user."""
+    changes: dict[str, list[bytes]] = {}
+    for user, key, value in quotas:
+        changes.setdefault(user, []).append(_text(key) + pack(">d?", value, not value))
     entries = _array(
-        _array([_text("user") + _text(user)]) + _array([_text(key) + pack(">d?", value, not value)])
-        for user, key, value in quotas
+        _array([_text("user") + _text(who)]) + _array(of) for who, of in changes.items()
     )
     return Request(Api.ALTER_CLIENT_QUOTAS, 0, entries + FALSE)  # validate_only
 
