@@ -89,7 +89,7 @@ class Connections:
         with self._lock:
             if self._closed or self._idle.setdefault(address, sock) is not sock:
                 sock.close()
-        return [_parsed(answer, layout) for answer, (_, layout) in zip(answers, asked, strict=True)]
+        return [parsed(answer, layout) for answer, (_, layout) in zip(answers, asked, strict=True)]
 
     def describe(self, address: str, deadline: float) -> QuorumState:
         """Only the leader answers DescribeQuorum. But every controller refuses a Fetch in epoch 0
@@ -191,7 +191,8 @@ def only_partition(response: Values) -> Values:
     return found
 
 
-def _parsed(answer: bytes, layout: Structure) -> Values:
+def parsed(answer: bytes, layout: Structure) -> Values:
+    """Parse a response of a flexible version."""
     Answer(answer)  # checks the correlation id
     reader = Reader(answer, 4)
     reader.value({})  # the header's tagged fields

@@ -16,15 +16,25 @@ LARGEST = 1 << 26  # bytes: of an answer about some hundred thousand partitions
 
 def exchange(sock: socket.socket, deadline: float, *requests: Request) -> list[bytes]:
     """Send the requests in one round trip. Return their answers, from the correlation id on."""
+    send(sock, deadline, *requests)
+    return answers(sock, deadline, len(requests))
+
+
+def send(sock: socket.socket, deadline: float, *requests: Request) -> None:
+    """The first half of `exchange`."""
     sock.settimeout(max(0.001, deadline - time.monotonic()))
     sock.sendall(b"".join(request.framed() for request in requests))
-    answers = []
-    for _ in requests:
+
+
+def answers(sock: socket.socket, deadline: float, count: int) -> list[bytes]:
+    """The second half."""
+    found = []
+    for _ in range(count):
         (size,) = struct.unpack(">i", _exactly(sock, 4, deadline))
         if not 4 <= size <= LARGEST:
             raise ConnectionError(f"an answer of {size} bytes: not Kafka's protocol")
-        answers.append(_exactly(sock, size, deadline))
-    return answers
+        found.append(_exactly(sock, size, deadline))
+    return found
 
 
 def received(sock: socket.socket, most: int, deadline: float) -> bytes:

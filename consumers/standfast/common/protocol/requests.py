@@ -61,6 +61,7 @@ class Api(IntEnum):
     BROKER_REGISTRATION = 62
     BROKER_HEARTBEAT = 63
     UNREGISTER_BROKER = 64
+    LIST_TRANSACTIONS = 66
 
 
 class Request(NamedTuple):
@@ -87,9 +88,10 @@ def metadata(all_topics: bool) -> Request:
     return Request(Api.METADATA, 1, NULL_ARRAY if all_topics else _array([]))
 
 
-def metadata_with_ids(topics: Iterable[str]) -> Request:
-    """Creates no topic, and asks for no authorized operations."""
-    asked = _compact_array(bytes(16) + _compact_text(topic) + TAGS for topic in topics)  # no id
+def metadata_with_ids(topics: Iterable[str] | None) -> Request:
+    """None asks for all. Creates no topic, and asks for no authorized operations."""
+    named = (bytes(16) + _compact_text(topic) + TAGS for topic in topics or ())  # no id
+    asked = COMPACT_NULL if topics is None else _compact_array(named)
     return Request(Api.METADATA, 12, TAGS + asked + FALSE + FALSE + TAGS)
 
 
@@ -101,26 +103,32 @@ def produce(topic: str, number: int, batch: bytes, seconds: float) -> Request:
     )
 
 
-def fetch_partition(topic: str, number: int, offset: int, most: int) -> Request:
-    """As a consumer that reads uncommitted transactions too, at once. The first batch is whole."""
+def fetch_partitions(wanted: Mapping[tuple[str, int], tuple[int, int]], most: int) -> Request:
+    """As a consumer that reads uncommitted transactions too, at once. The first batch is whole.
+    `wanted` has the leader's epoch (-1: any) and the offset, by topic and partition.
+    """
     head = pack(">iiiibii", NO_REPLICA, 0, 0, most, 0, 0, -1)
-    topics = _one_partition(topic, number, pack(">iqiqi", -1, offset, -1, -1, most))
+    topics = _partitions({at: pack(">iqiqi", *of, -1, -1, most) for at, of in wanted.items()})
     forgotten, rack = _compact_array([]), _compact_text("")
     return Request(Api.FETCH, 12, TAGS + head + topics + forgotten + rack + TAGS)
 
 
-def list_first_offset(topic: str, number: int) -> Request:
-    """ListOffsets for the earliest one, in any leader epoch."""
-    topics = _one_partition(topic, number, pack(">iq", -1, -2))
-    return Request(Api.LIST_OFFSETS, 6, TAGS + pack(">ib", NO_REPLICA, 0) + topics + TAGS)
+def list_offsets(epochs: Mapping[tuple[str, int], int], first: bool, stable: bool) -> Request:
+    """The high watermarks, or else the `first` or the last `stable` offsets. `epochs` has the
+    leader's (-1: any), by topic and partition.
+    """
+    topics = _partitions({at: pack(">iq", of, -2 if first else -1) for at, of in epochs.items()})
+    return Request(Api.LIST_OFFSETS, 6, TAGS + pack(">ib", NO_REPLICA, stable) + topics + TAGS)
+
+
+def list_transactions() -> Request:
+    """All that the broker which is asked coordinates, in any state."""
+    return Request(Api.LIST_TRANSACTIONS, 0, TAGS + 2 * _compact_array([]) + TAGS)
 
 
 def offset_for_leader_epoch(epochs: Mapping[tuple[str, int], int]) -> Request:
     """Where these epochs end, by topic and partition, whatever the leader's present epoch."""
-    topics: dict[str, list[bytes]] = {}
-    for (topic, number), epoch in epochs.items():
-        topics.setdefault(topic, []).append(pack(">iii", number, -1, epoch) + TAGS)
-    asked = _compact_array(_compact_text(t) + _compact_array(of) + TAGS for t, of in topics.items())
+    asked = _partitions({at: pack(">ii", -1, epoch) for at, epoch in epochs.items()})
     return Request(Api.OFFSET_FOR_LEADER_EPOCH, 4, TAGS + pack(">i", NO_REPLICA) + asked + TAGS)
 
 
@@ -345,8 +353,15 @@ def _metadata_log(fields: bytes) -> bytes:
 
 
 def _one_partition(topic: str, number: int, fields: bytes) -> bytes:
-    partitions = _compact_array([pack(">i", number) + fields + TAGS])
-    return _compact_array([_compact_text(topic) + partitions + TAGS])
+    return _partitions({(topic, number): fields})
+
+
+def _partitions(fields: Mapping[tuple[str, int], bytes]) -> bytes:
+    """A list of topics with their partitions, whose other `fields` are given."""
+    topics: dict[str, list[bytes]] = {}
+    for (topic, number), of in fields.items():
+        topics.setdefault(topic, []).append(pack(">i", number) + of + TAGS)
+    return _compact_array(_compact_text(t) + _compact_array(of) + TAGS for t, of in topics.items())
 
 
 def _ms(seconds: float) -> bytes:
