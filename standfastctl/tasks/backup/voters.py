@@ -10,9 +10,9 @@ from standfastctl.tasks.recovery import ensemble
 
 
 def stop(cluster: Cluster) -> None:
-    """Stop the voters, end a last stand, and give a new machine's voter its unit."""
+    """Stop the voters, end a last stand, and give a new machine's voter its units."""
     own, unit = f"{SETS}/{cluster.quorum.service}", cluster.quorum.unit
-    first = f"cp -P {own}/staged {own}/current && ln -sfn {own}/current/{unit} {UNITS}/{unit}"
+    first = f"cp -P {own}/staged {own}/current && ln -sf {own}/current/*.service {UNITS}/"
     command = sh(
         f"{{ [ -e {own}/current ] || {{ {first} && systemctl daemon-reload; }}; }}",
         f"systemctl stop {unit}",

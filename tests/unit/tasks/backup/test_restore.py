@@ -300,6 +300,8 @@ def test_every_voter_may_begin_empty_in_an_epoch_later_than_any(
         (programs / name).chmod(0o755)
     sets = tmp_path / "etc/standfast/zookeeper"
     (sets / "abc").mkdir(parents=True)
+    for unit in ("zookeeper.service", "zookeeper-classes.service"):
+        (sets / "abc" / unit).touch()
     (tmp_path / "etc/systemd/system").mkdir(parents=True)
     (sets / "staged").symlink_to("abc")
     if not bare:
@@ -310,6 +312,7 @@ def test_every_voter_may_begin_empty_in_an_epoch_later_than_any(
     subprocess.run(command, shell=True, check=True, env={"PATH": f"{programs}:/usr/bin:/bin"})
     assert (sets / "current").readlink() == Path("abc" if bare else "def")
     assert (tmp_path / "etc/systemd/system/zookeeper.service").is_symlink() == bare
+    assert (tmp_path / "etc/systemd/system/zookeeper-classes.service").exists() == bare
     assert ("daemon-reload" in (programs / "systemctl.did").read_text()) == bare
     home = tmp_path / "var/lib/zookeeper"
     assert (home / "data/myid").read_text() == f"{LAB.voters['witness1'].zookeeper_id}\n"
