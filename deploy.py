@@ -84,6 +84,10 @@ if "kafka" in host.groups and part() is not Part.FILES:
     if part() is Part.ALL:
         topics.start()
     consumers.start()
+    if connect.cluster().offsite and part() is Part.ALL:
+        from roles import offsite  # it loads what no other deploy needs
+
+        offsite.start()
 
 if connect.cluster().producers:
     producer.start()

@@ -230,6 +230,14 @@ alert:
   # webhook: https://hooks.example.com/services/T000/B000/secret     # or https://USER:PASSWORD@…
   # proxy: http://proxy.example.com:3128      # for the webhook, or as the command's http_proxy and https_proxy
 
+# A continuous, encrypted copy of every topic, from which a destroyed site is restored (docs/operate/offsite.md).
+# offsite:
+#   url: https://s3.example.com/bucket/production?region=eu-central-1    # or a mounted folder: /mnt/offsite
+#   recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]    # age-keygen prints yours
+#   days: 30                                   # the default: for how long the store keeps an object
+#   access_key: AKIAEXAMPLE                    # only for a bucket
+#   secret_file: inventory/secrets/offsite     # likewise; `decrypt` works as for a sink
+
 # Mutual TLS on every connection, and ACLs that deny what this inventory does not allow (docs/operate/security.md).
 # The first deploy creates the `authority` folder on the control node: keep it secret, and keep a copy
 # (docs/operate/certificates.md). A cluster without TLS needs `security` under accept_risk; `standfastctl secure`

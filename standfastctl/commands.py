@@ -911,6 +911,63 @@ def restore(_: Context, file: str, yes: bool = False, without: str = "") -> int:
 @command(
     Group.RECOVERY,
     {
+        "all": "read every object, not only the headers and a sample",
+        "key": "the private key's file: decrypt too, on this machine and not on a host",
+        "release": "after restore-site, let retention delete old records again",
+    },
+    {0: "the copy is whole and current", 1: "it is not, or could not be read"},
+)
+def offsite(
+    _: Context,
+    all: bool = False,
+    key: str = "",
+    json: bool = False,
+    release: bool = False,
+    yes: bool = False,
+    without: str = "",
+) -> int:
+    """Check the off-site copy, and say from when to when it is complete.
+
+    Names each object that is missing, shortened or altered. Only `--release` changes anything.
+    """
+    from standfastctl.tasks.offsite import offsite
+
+    return offsite.release(yes) if release else offsite.main(all, key, json)
+
+
+@command(
+    Group.RECOVERY,
+    {
+        "url": "the lost cluster's offsite.url; a bucket needs AWS_ACCESS_KEY_ID and "
+        "AWS_SECRET_ACCESS_KEY",
+        "key": "the file with the private key",
+        "until": "restore the copy as it was then: 2026-11-24T02:00, or an age such as 2h",
+        "discard": "go on without the objects that are missing or damaged",
+    },
+    needs_inventory=False,
+)
+def restore_site(
+    _: Context, url: str, key: str, until: str = "", discard: bool = False, yes: bool = False
+) -> int:
+    """Build the cluster on bare machines from its off-site copy.
+
+    In an empty folder it writes the project that the copy holds. Edit its inventory, and run the
+    command again to restore. Run it again to resume.
+    """
+    from standfastctl import project
+
+    if not project.choose_if_any():
+        from standfastctl.tasks.offsite import fetch
+
+        return fetch.main(url, key, until)
+    from standfastctl.tasks.offsite import restore
+
+    return restore.main(url, key, until, discard, yes)
+
+
+@command(
+    Group.RECOVERY,
+    {
         "host": "the surviving host or witness whose metadata is kept",
         "off": "machines that are switched off, and will stay off: --off=kafka1,kafka2",
         "yes": "do not ask before running the inventory's fence commands",

@@ -11,6 +11,7 @@ from standfastctl import paths
 from standfastctl.errors import CommandError
 
 INVENTORY, PROJECT = "INVENTORY", "STANDFAST_PROJECT"
+IGNORED = "/inventory/secrets/\n/build/\n/journal/\nbackup-*.tar*\nstandfast-*.run\n__pycache__/\n"
 
 
 def choose(named: str) -> None:

@@ -41,6 +41,7 @@ SUBCOMMANDS = {
     "format": "standfast.host.on_disk.format",
     "copies": "standfast.host.on_disk.copies",
     "salvage": "standfast.host.salvage.command",
+    "offsite": "standfast.host.offsite.command",
     "seed": "standfast.host.on_disk.seed",
     "ask": "standfast.common.servers.ask",
     "topics": "standfast.host.topics.command",
@@ -71,6 +72,7 @@ usage: standfast SUBCOMMAND …        (standfast SUBCOMMAND --help has details)
   format      format the disk of a KRaft broker or controller, once
   copies      print the end offsets of this broker's replicas
   salvage     resend records that this host's broker had to discard
+  offsite     keep the off-site copy, check it, or write this broker's replicas from it
   seed        read a broker's copy of KRaft's metadata, or give a controller a snapshot
   ask         query the cluster's brokers and voters, and print JSON
   ensemble    narrow the quorum to the surviving voters, or restore it

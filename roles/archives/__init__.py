@@ -17,6 +17,7 @@ from standfastctl.archives.artifacts import (
     crypto_archive,
     host_archive,
     script_archive,
+    with_libraries,
 )
 from standfastctl.cluster.files.render import Artifact
 from standfastctl.cluster.model import Host
@@ -43,8 +44,7 @@ def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
         wanted[artifacts.of(service)] = (own or cluster().kafka).archive
     if isinstance(roles.machine(), Host):
         wanted[artifacts.kafka] = cluster().kafka.archive
-        for consumer in cluster().programs.values():
-            if consumer.requirements:
-                libraries = script_archive(consumer, python, machine, system().glibc[1])
-                wanted[artifacts.scripts[consumer.name]] = libraries
+        for program in with_libraries(cluster()):
+            libraries = script_archive(program, python, machine, system().glibc[1])
+            wanted[artifacts.scripts[program.name]] = libraries
     return wanted

@@ -15,7 +15,7 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.archives.stamp import OUT
 from standfastctl.cluster.files.layout import OURS, PROGRAMS
 from standfastctl.cluster.files.render import Artifact, Artifacts
-from standfastctl.cluster.model import Cluster, Program, Server
+from standfastctl.cluster.model import OFFSITE, Cluster, Program, Server
 from standfastctl.cluster.settings.protocol import FIRST, PROTOCOL, is_older, newest
 from standfastctl.paths import PROJECT
 
@@ -47,10 +47,16 @@ def artifacts(cluster: Cluster, build: bool = True) -> Artifacts:
         crypto=_locked("crypto"),
         scripts={
             c.name: Artifact(f"{PROGRAMS}/scripts/{_digest(_requirements(c))}")
-            for c in cluster.programs.values()
-            if c.requirements
+            for c in with_libraries(cluster)
         },
     )
+
+
+def with_libraries(cluster: Cluster) -> list[Program]:
+    """The programs on the hosts that have libraries of their own."""
+    found: list[Program] = [c for c in cluster.programs.values() if c.requirements]
+    shipper = Program(name=OFFSITE, requirements=pytree.CONSUMERS / "offsite.lock")
+    return [*found, shipper] if cluster.offsite else found
 
 
 def _fits(kafka: Layout, cluster: Cluster, ours: Path) -> None:

@@ -96,7 +96,7 @@ def _of_inventory(path: Path) -> list[Path]:
     for service, server in (("kafka", cluster.kafka), ("zookeeper", cluster.zookeeper)):
         if server and server.archive.parent != stamp.OUT:
             _say(f"{service}.archive is your own file, and not bundled: copy {server.archive} too")
-    scripts = cluster.programs.values()
+    scripts = artifacts.with_libraries(cluster)
     return [PROJECT / script.requirements for script in scripts if script.requirements]
 
 

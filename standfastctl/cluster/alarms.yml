@@ -146,6 +146,21 @@ producers-held:
   after: 0 s
   by: probe
   do: "`standfastctl status` names [the way out](operate/full-disks.md); writes resume by themselves once there is room"
+offsite-late:
+  means: the off-site copy is more than five minutes old, so a disaster would lose more than seconds
+  after: 5 min
+  by: shipper
+  do: "`standfastctl logs offsite` says why; it catches up by itself, from what Kafka still has"
+offsite-retention:
+  means: the off-site copy is late, and retention will soon delete records that it lacks
+  after: half of a topic's retention
+  by: shipper
+  do: repair the copy, or raise that topic's retention until it has caught up
+offsite-missing:
+  means: the store has lost an object that a restore needs, so the shipper copies the log again
+  after: an hour at most
+  by: shipper
+  do: "`standfastctl offsite` names it; let the store [keep objects](operate/offsite.md#set-it-up) for `offsite.days`"
 unsafe-topics:
   means: an application created a topic with too few replicas, with one on an unknown broker, or with another min ISR, flush or election setting than the brokers'; the probe checks each minute
   after: 10 s

@@ -18,6 +18,7 @@ from standfastctl.cluster import fields, networking
 
 CONTROLLER = "kafka-controller"  # the voters' service with KRaft
 CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this: no broker has it
+OFFSITE = "offsite"  # the shipper. Its unit is named as a consumer's, so a roll removes it as one
 # Standfast's services, each with its unit, in the order in which a roll takes them. A cluster has
 # one of the first two, and both while it migrates.
 UNITS = {
@@ -28,6 +29,7 @@ UNITS = {
     "alert": "standfast-alert.service",
     "guardian": "standfast-guardian.service",
     "metrics": "standfast-metrics.service",
+    OFFSITE: "consumer-offsite.service",
 }
 WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
 AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
@@ -397,6 +399,33 @@ class Alert:
 
 
 @dataclass(frozen=True)
+class Offsite:
+    """The off-site copy, in a mounted folder or a bucket, which keeps an object for `days`.
+    `decrypt` works for the `secret_file` as for a sink's password.
+    """
+
+    url: Annotated[
+        fields.Text, Field(description="a folder such as /mnt/offsite, or a bucket's URL")
+    ]
+    recipients: Annotated[fields.Words, Field(description="a list of public keys, age1…")]
+    days: Annotated[fields.Days, Field(ge=1)] = 30
+    access_key: fields.Text = ""
+    secret_file: fields.File | None = None
+    decrypt: fields.Words = ()
+
+    @property
+    def folder(self) -> bool:
+        """Whether the store is a folder."""
+        return self.url.startswith("/")
+
+    def secret(self) -> str:
+        """Return the bucket's secret key. Raises OSError."""
+        assert self.secret_file
+        key = "offsite.secret_file"
+        return fields.password(self.secret_file, key, self.access_key, self.decrypt)
+
+
+@dataclass(frozen=True)
 class Security:
     """TLS on every connection, with certificates as identities. `authority` is the controller's
     folder of the signing authorities. `passphrase` is the command that prints their keys'
@@ -552,6 +581,7 @@ class Cluster:
     voter_key: str = "zookeeper_id"  # the inventory's name for `voter_id`, for messages
     migrating: Migrating | None = None
     deleting: str = ""
+    offsite: Offsite | None = None
 
     @property
     def phase(self) -> Phase:
@@ -706,7 +736,11 @@ class Cluster:
     @property
     def services(self) -> list[str]:
         """Every service by name, in the order in which a roll takes them."""
-        return [*self.quorums, "kafka", *AIDES, *self.consumers]
+        return [*self.quorums, "kafka", *AIDES, *self._shipper, *self.consumers]
+
+    @property
+    def _shipper(self) -> list[str]:
+        return [OFFSITE] if self.offsite else []
 
     def units(self, machine: str) -> dict[str, str]:
         """Return a node's or a producer's units by service, in a roll's order; {} for others."""
@@ -717,7 +751,7 @@ class Cluster:
             return voter | {name: UNITS[name] for name in AIDES if name in WITNESSED}
         if machine not in self.hosts:
             return {}
-        servers = voter | {name: UNITS[name] for name in ("kafka", *AIDES)}
+        servers = voter | {name: UNITS[name] for name in ("kafka", *AIDES, *self._shipper)}
         return servers | {name: f"consumer-{name}.service" for name in self.consumers}
 
     def agents(self, machine: str) -> dict[str, int]:
@@ -744,6 +778,8 @@ class Cluster:
         """The files on the controller that hold a password, and whether each is encrypted."""
         every = [vars(own) for own in (*self.sinks.values(), *self.applications.values())]
         own = {p: bool(c.decrypt) for c in self.programs.values() for p in c.secrets.values()}
+        if self.offsite and self.offsite.secret_file:
+            own[self.offsite.secret_file] = bool(self.offsite.decrypt)
         return {
             f["password_file"]: bool(f["decrypt"]) for f in every if f.get("password_file")
         } | own

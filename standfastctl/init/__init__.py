@@ -22,12 +22,12 @@ from standfastctl.cluster.problems import InventoryError, shown
 from standfastctl.cluster.reassignment import advice
 from standfastctl.errors import RefusedError, ToolError, die
 from standfastctl.paths import HOME
+from standfastctl.project import IGNORED
 
 INVENTORY = "inventory/production.yml"
 EXAMPLE = "inventory/production.example.yml"
 COPIED = (EXAMPLE, "inventory/schema.json", "inventory/checks/test_example.py")
 HANDLER = ("large_trades.py", "test_large_trades.py")
-IGNORED = "/inventory/secrets/\n/build/\n/journal/\nbackup-*.tar*\nstandfast-*.run\n__pycache__/\n"
 # Without --hosts. These addresses are reserved for documentation (RFC 5737): no machine has them.
 PLACEHOLDERS = "192.0.2.11,192.0.2.12,192.0.2.13"
 PLACEHOLDER_NETWORK = "192.0.2.0/24"

@@ -22,6 +22,7 @@ Inventory:
   producers: Machines of your applications on which Standfast runs the relay, by host name, which also names its certificate.
   firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
   alert: Where the machines send alarms. Without it they reach only the journal and `standfastctl status`.
+  offsite: Turns on [the off-site copy](../operate/offsite.md) of every topic.
   metrics: Options of the metrics that every machine exports.
   monitors: Machines on which Standfast installs Prometheus, Alertmanager and the status page, by host name.
   accept_risk: The unsafe values that you accept, each with a reason. An entry that is not needed is an error.
@@ -190,6 +191,14 @@ Alert:
   command: A command with an absolute path, present on every machine, that gets each alarm. Set this or `webhook`.
   webhook: The URL to which each alarm is posted as JSON; it may contain `USER:PASSWORD@`.
   proxy: An `http://` proxy for the webhook; a command gets it as `http_proxy` and `https_proxy`.
+
+Offsite:
+  url: A folder that every host has mounted, or a bucket as `https://SERVER/BUCKET/PREFIX?region=REGION`. Each cluster needs its own.
+  recipients: The age public keys for which the copy is encrypted. Any one of their private keys restores it.
+  days: For how long the store keeps an object, at least. What a restore needs is copied again before that.
+  access_key: "For a bucket: the id of the hosts' access key."
+  secret_file: "For a bucket: the file on the control node with its secret."
+  decrypt: A command that gets `secret_file` as its last argument, and prints the secret.
 
 Metrics:
   jmx: Export Kafka's and ZooKeeper's own metrics through Prometheus' JMX agent.

@@ -193,6 +193,11 @@ class Preflight:
                 tries = [k for k in knocks if (k.by == reach.CONTROLLER) == mine]
                 self.cell("network", label, name, reach.reached(cluster.machines[name], tries))
         hosts = [name for name in cluster.hosts if name in self.seen]
+        if cluster.offsite:
+            from standfastctl.verify import offsite
+
+            for cell in offsite.cells(cluster, hosts):
+                self.cell(*cell)
         deployed = [name for name in hosts if self.seen[name].machine.set_of("base").installed]
         for sink in cluster.sinks.values():
             if not isinstance(sink, PostgresqlSink):

@@ -24,8 +24,10 @@ from standfastctl.cluster.inventory.program_files import VARIABLES, ProgramFile,
 from standfastctl.cluster.model import (
     CONTROLLER,
     CONTROLLER_IDS,
+    OFFSITE,
     RELAY,
     RELAY_UNIT,
+    UNITS,
     Cluster,
     Collector,
     Handler,
@@ -67,7 +69,7 @@ class Artifact:
 @dataclass(frozen=True)
 class Artifacts:
     """What is installed beside the rendered files; `scripts` maps a consumer's name to its own
-    libraries.
+    libraries, and "offsite" to the shipper's.
     """
 
     kafka: Artifact
@@ -171,6 +173,7 @@ def file_sets(
     sets += [render.probe(machine), render.alert(machine), render.metrics(machine)]
     if isinstance(machine, Host):
         sets.append(render.guardian(machine))
+        sets += [render.offsite(machine)] if cluster.offsite else []
         sets += [render.consumer(machine, consumer) for consumer in cluster.consumers.values()]
     if not partly and (unread := next((one.unread for one in sets if one.unread), "")):
         raise OSError(unread)
@@ -398,6 +401,15 @@ class _Renderer:
             min_isr=_min_isr(rows),
             flush=_flushes(rows),
         )  # fmt: skip
+
+    def offsite(self, machine: Host) -> FileSet:
+        defaults = settings.topic_values(self.cluster, self.cluster.canary)
+        found = self.set_of(
+            OFFSITE, "kafka", "offsite.toml", UNITS[OFFSITE],
+            machine=machine, quorums=self.asked(machine, both=bool(self.cluster.beside)),
+            retention=int(defaults["retention.ms"]) // 1000,
+        )  # fmt: skip
+        return replace(found, secrets=frozenset({"offsite.toml"}))
 
     def consumer(self, machine: Host, consumer: Collector | Script) -> FileSet:
         cluster, name, host = self.cluster, consumer.name, self.artifacts.host.path

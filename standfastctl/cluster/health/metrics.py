@@ -12,6 +12,7 @@ SIGNS = {
     "probe": "standfast_probe_timestamp_seconds",
     "alert": "standfast_alarms_untold",
     "guardian": "standfast_guardian_informed",
+    "offsite": "standfast_offsite_timestamp_seconds",
     "relay": "standfast_spool_waiting_records",
 }
 
@@ -20,6 +21,8 @@ def served(cluster: Cluster, name: str, running: Collection[str], text: str) -> 
     """Return a finding for each `running` unit whose metrics node_exporter's `text` lacks."""
     agents = cluster.agents(name) if UNITS["probe"] in running else {}  # the probe reads them
     signs = SIGNS | {of: f'standfast_agent_up{{server="{of}"}} 1' for of in agents}
+    if not cluster.offsite:  # a consumer may have that name
+        del signs["offsite"]
     signs |= {c: f'standfast_collector_sink_up{{collector="{c}"}}' for c in cluster.with_sinks}
     signs["metrics"] = "node_textfile_scrape_error 0"
     return [

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from standfastctl.cluster.inventory.check_applications import check_applications
 from standfastctl.cluster.inventory.check_network import check_network, ports_in_use
+from standfastctl.cluster.inventory.check_offsite import check_offsite
 from standfastctl.cluster.inventory.check_producers import check_producers
 from standfastctl.cluster.inventory.check_references import check_references
 from standfastctl.cluster.inventory.draft import Draft
@@ -46,6 +47,7 @@ def check(d: Draft) -> None:
     check_references(d)
     check_applications(d)
     check_producers(d)
+    check_offsite(d)
 
 
 def _alert(d: Draft) -> None:

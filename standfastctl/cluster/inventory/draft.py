@@ -19,7 +19,7 @@ REQUIRED = ("name", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
     "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
-    "metadata", "zookeeper", "controller", "ssh",
+    "metadata", "zookeeper", "controller", "ssh", "offsite",
 )  # fmt: skip
 # The section and the ports that only one mode has.
 ONLY = {
@@ -69,6 +69,7 @@ class Draft:
     feed: Feed | None = None
     alert: model.Alert | None = None
     security: model.Security | None = None
+    offsite: model.Offsite | None = None
     metrics: model.Metrics | None = None
     monitors: dict[str, model.Monitor | None] = field(default_factory=dict)
     producers: dict[str, model.Producer | None] = field(default_factory=dict)
@@ -161,6 +162,8 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
         d.alert = _one(d, "alert", model.Alert)
     if raw.get("security") is not None:
         d.security = _one(d, "security", model.Security)
+    if "offsite" in raw:
+        d.offsite = _one(d, "offsite", model.Offsite)
     if "firewall" in raw:
         d.firewall = _one(d, "firewall", model.Firewall)
     d.hosts = _each(d, "hosts", model.Host)

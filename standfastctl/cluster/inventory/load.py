@@ -65,6 +65,7 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         metadata=d.metadata,
         controller=d.controller or Controller(),
         voter_key=d.voter_key,
+        offsite=d.offsite,
     )
 
 

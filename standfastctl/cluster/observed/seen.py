@@ -103,12 +103,15 @@ class Partition:
 
 @dataclass(frozen=True)
 class TopicSeen:
-    """A topic's partitions in order, its effective `settings`, and those set on it (`own`)."""
+    """A topic's partitions in order, its effective `settings`, and those set on it (`own`).
+    `held` names the limits of retention that a restore has put on hold; both show them without it.
+    """
 
     name: str
     partitions: tuple[Partition, ...]
     settings: Mapping[str, str] = field(default_factory=dict)
     own: Mapping[str, str] = field(default_factory=dict)
+    held: tuple[str, ...] = ()
 
     @property
     def min_isr(self) -> int | None:

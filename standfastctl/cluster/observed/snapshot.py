@@ -205,6 +205,7 @@ def _topics(answer: Answer) -> TopicsSeen:
             ),
             topic["settings"],
             topic["own"],
+            tuple(topic.get("held", ())),
         )
         for name, topic in answer["topics"].items()
     }

@@ -16,6 +16,7 @@ from standfastctl.cluster.recovery.under_way import narrowed
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.cluster.sizes import show_size
+from standfastctl.cluster.status import offsite_notes
 from standfastctl.cluster.status.explain import (
     Cause,
     Explain,
@@ -47,6 +48,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *removed(explain),
         *left_behind(cluster, seen),
         *supervision(cluster, seen, explain),
+        *offsite_notes.notes(cluster, seen, explain),
         *disks(cluster, seen),
         *limits(cluster, seen),
         *put_aside(seen),

@@ -18,6 +18,7 @@ from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.settings import disk
 from standfastctl.cluster.settings.values import demand
+from standfastctl.cluster.status import offsite as offsite_copy
 from standfastctl.cluster.status.late import LATE, Late, is_late, late
 
 PROMISED, WRITTEN = "promised", "written in the last day"
@@ -117,6 +118,7 @@ class Overview:
     hosts: Mapping[str, HostView]
     groups: Mapping[str, Lag]
     last_roll: LastRoll | None
+    offsite: offsite_copy.OffsiteView | None = None
 
 
 def overview(
@@ -128,6 +130,7 @@ def overview(
         {name: _host(cluster, node, seen, stale) for name, node in cluster.nodes.items()},
         {name: lag(cluster, name, seen) for name in cluster.consumers},
         last_roll(seen.machines.values()),
+        offsite_copy.view(cluster, seen),
     )
 
 

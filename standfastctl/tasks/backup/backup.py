@@ -53,7 +53,7 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
             key = key_of(recipient) if recipient else ""
             backup, silent = taken(cluster)
             keys = authority_files(cluster) if recipient else {}
-            secrets = _read(_secrets(cluster)) if recipient else {}
+            secrets = secret_files(cluster) if recipient else {}
             # An archive has no absolute names, which files outside the project have.
             every = {**backup.files, **keys, **secrets}
             files = {path.lstrip("/"): of for path, of in every.items()}
@@ -125,6 +125,11 @@ def files(cluster: Cluster) -> dict[str, bytes]:
 def _secrets(cluster: Cluster) -> list[Path]:
     """The files of the consumers' `secrets`; only an encrypted backup holds them."""
     return [path for own in cluster.programs.values() for path in own.secrets.values()]
+
+
+def secret_files(cluster: Cluster) -> dict[str, bytes]:
+    """Read those, and the secret key for the off-site store. Raises OSError."""
+    return _read([*_secrets(cluster), cluster.offsite and cluster.offsite.secret_file])
 
 
 def _named(cluster: Cluster, paths: Iterable[str]) -> list[str]:

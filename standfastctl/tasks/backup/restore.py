@@ -134,13 +134,7 @@ def _start(cluster: Cluster, console: Console) -> int:
     # Start all others first: a deploy leaves a stopped broker with a staged change to the roll.
     if tasks.split(connect.each(cluster.there(cluster.nodes), start))[1]:
         deploy(cluster)  # a new machine has no units yet
-
-    def lacks() -> str:
-        seen = snapshot(ask.everything(cluster, {}, ask.SERVERS))
-        found = [*gates.brokers(cluster, seen), *health.whole(seen.topics)]
-        return str(found[0]) if found else ""
-
-    ensemble.until(lacks, WHOLE, "every replica to be in sync")
+    wait_until_whole(cluster, WHOLE)
     console.print(f"every replica is in sync ({time.monotonic() - began:.0f} s)")
     if cluster.tls:
         console.print(
@@ -149,3 +143,14 @@ def _start(cluster: Cluster, console: Console) -> int:
         deploy(cluster)
     console.print("next: standfastctl status, and standfastctl audit")
     return 0
+
+
+def wait_until_whole(cluster: Cluster, seconds: float) -> None:
+    """Wait until every replica is in sync. Raises OSError."""
+
+    def lacks() -> str:
+        seen = snapshot(ask.everything(cluster, {}, ask.SERVERS))
+        found = [*gates.brokers(cluster, seen), *health.whole(seen.topics)]
+        return str(found[0]) if found else ""
+
+    ensemble.until(lacks, seconds, "every replica to be in sync")

@@ -34,7 +34,7 @@ def check(
     repeats the restore. Raises OSError.
     """
     store = STORES[cluster.metadata]
-    serving = _serving(cluster)
+    serving = quorum_serves(cluster)
     if refused := refusal(cluster, serving):
         ensemble.refuse("restore", refused)
     number = identify(cluster, before)
@@ -48,7 +48,7 @@ def check(
     return serving, number, before
 
 
-def _serving(cluster: Cluster) -> bool:
+def quorum_serves(cluster: Cluster) -> bool:
     """Whether a voter serves, on any machine."""
     try:
         return bool(ensemble.serving(cluster))

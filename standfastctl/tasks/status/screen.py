@@ -254,6 +254,10 @@ def _footer(status: Status) -> RenderableType:
         table.add_row("stale", stale)
     table.add_row("last roll", _last_roll(status))
     table.add_row("disk", _disk_words(status))
+    if copy := status.overview.offsite:
+        age = "none" if copy.seconds is None else f"{span(copy.seconds)} old"
+        words = [age, copy.by and f"shipped by {copy.by}", copy.said]
+        table.add_row("off-site copy", Text("; ".join(filter(None, words))))
     return table
 
 

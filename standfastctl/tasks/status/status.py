@@ -18,6 +18,7 @@ With --json one object (with --watch one a line, every time):
     producers   {name: {address, unasked, up, relay: as a process,
                         spools: {topic: {feed, acknowledged, waiting, seconds, bytes, max_bytes,
                                          fill, set_aside, damaged}}}}
+    offsite     {seconds, by, said}: the off-site copy's age and shipper; null without a copy
     last_roll   {roll, at, by, event, sentence, over}
     due         [{host, service, kind, why}]: what a roll has to do; null where nobody knows
     not_staged  [{host, service}]: what a deploy has to stage; null as above

@@ -16,6 +16,7 @@ from typing import Any
 from standfast import clients, deadlines
 from standfast.common.servers import grants, passwords, questions, quotas
 from standfast.common.servers.members import assigned
+from standfast.common.servers.retention import released
 from standfast.common.servers.topic_log import Next, following
 
 Answer = Mapping[str, Any]
@@ -102,9 +103,13 @@ def _topic_settings(admin: Any, names: list[str], seconds: float) -> dict[str, A
     for resource, future in answers.items():
         entries = future.result(seconds + 1).values()
         own = [e for e in entries if int(e.source) == ConfigSource.DYNAMIC_TOPIC_CONFIG.value]
+        there = {e.name: str(e.value) for e in own}
+        usual = released(there)
+        held = [name for name, value in there.items() if usual.get(name) != value]
         found[resource.name] = {
-            "settings": {e.name: str(e.value) for e in entries},
-            "own": {e.name: str(e.value) for e in own},
+            "settings": released({e.name: str(e.value) for e in entries}),
+            "own": usual,
+            **({"held": held} if held else {}),
         }
     return found
 

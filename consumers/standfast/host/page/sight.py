@@ -44,6 +44,7 @@ class Config:
     prometheus: str = ""
     producers: tuple[str, ...] = ()
     sized: int = 0
+    offsite: bool = False
     voter: str = "zookeeper"  # the voters' service
     names: tuple[str, ...] = ()  # by which a browser may ask for the page, beside addresses
 

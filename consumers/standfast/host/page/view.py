@@ -245,6 +245,18 @@ class View:
             verdict = Cell(found or "incomplete", "bad")
         return [verdict, Cell(f"{records:,.0f}"), Cell(f"{span(self.sight.at - last.value)} ago")]
 
+    def offsite(self) -> Rows:
+        """Return the off-site copy's age and its shipper; no row for a cluster without one."""
+        if not self.config.offsite:
+            return {}
+        if not (cut := self.most("offsite_timestamp_seconds")):
+            return {"off-site": [UNKNOWN if cut is None else Cell("none yet", "bad"), NOTHING]}
+        age, filling = max(0.0, self.sight.at - cut), self.most("offsite_filling")
+        tone = "bad" if age > LATE else "warn" if filling else "good"
+        by = [one.labels["host"] for one in self.all("offsite_shipping") if one.value]
+        more = ", without older records yet" if filling else ""
+        return {"off-site": [Cell(span(age) + more, tone), Cell(", ".join(by) or "nobody")]}
+
     def disks(self) -> Rows:
         """How much of each disk is free, and the day on which a broker's is full."""
         return {name: self._disk(name) for name in self.config.machines}

@@ -27,6 +27,7 @@ from confluent_kafka.admin import (
 )
 
 from standfast import clients
+from standfast.common.servers.retention import released
 from standfast.errors import Failure
 from standfast.host.topics import repair, rights
 from standfast.host.topics.again import PAUSE, Unavailable, answer
@@ -151,7 +152,9 @@ def look(admin: AdminClient, desired: Desired) -> dict[str, Actual]:
         partitions = metadata.topics[resource.name].partitions
         actual[resource.name] = Actual(
             replicas=tuple(tuple(partitions[i].replicas) for i in sorted(partitions)),
-            settings={e.name: str(e.value) for e in entries.values() if int(e.source) == own},
+            settings=released(
+                {e.name: str(e.value) for e in entries.values() if int(e.source) == own}
+            ),
         )
     return actual
 

@@ -1,0 +1,184 @@
+"""The service that keeps the off-site copy. One runs on each host.
+
+Whichever wrote the chain's last object goes on. The others read its headers, and take over when
+none comes. The store is the only state, and its conditional put the only lock.
+"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from bisect import bisect_left
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from standfast.host.offsite import chain
+from standfast.host.offsite.bases import DAY
+from standfast.host.offsite.brokers import Brokers
+from standfast.host.offsite.chain import Damaged, Header
+from standfast.host.offsite.rounds import Rounds
+from standfast.host.offsite.store import Entry, Login, Store, name_of, opened
+from standfast.host.offsite.watch import LATE, Watch, threatened
+from standfast.host.offsite.writer import Overtaken, Writer
+from standfast.host.quorum.connect import connect, of_both
+from standfast.supervision import HOUR, Sparing, Stop, Watchdog, notify, one_line, say
+
+TAKEOVER = 2.0  # rounds without a new object, after which the first standby takes over
+STAGGER, AGAIN = 0.4, 0.25  # rounds between two standbys; before a failed one is repeated
+YIELD = 5  # failed rounds in a row, after which the standbys get their turn
+MARGIN = 2 * DAY  # so long before an object expires, what it holds is copied again
+
+
+@dataclass(frozen=True)
+class Config:
+    """offsite.toml. The store keeps an object for `days`. `retention` is the brokers' default, and
+    `every` the time between two rounds, in seconds. `apart` is as for store.Folder, and
+    `libraries` has boto3 and pyrage. The rest is as for the guardian.
+    """
+
+    host: str
+    broker_id: int
+    brokers: Mapping[int, str]
+    url: str
+    recipients: tuple[str, ...]
+    days: int
+    retention: float
+    project: Path
+    access_key: str = ""
+    secret_key: str = ""
+    apart: tuple[Path, ...] = ()
+    libraries: str = ""
+    zookeeper: tuple[str, ...] = ()
+    controllers: tuple[str, ...] = ()
+    every: float = 8.0
+
+    def store(self) -> Store:
+        return opened(self.url, Login(self.access_key, self.secret_key), self.apart)
+
+
+def horizon(store: Store, head: Header, safe: float) -> tuple[Header, int]:
+    """Return the oldest header from which on no object is missing, and none was written before the
+    time `safe`; and the number of a missing object that is younger, or 0. Raises OSError.
+    """
+    first = last = 0
+    for entry in store.entries():
+        if entry.number <= head.number:
+            first, last = (
+                first if entry.number == last + 1 and first else entry.number,
+                entry.number,
+            )
+    if last < head.number:
+        return head, head.number
+
+    def header(number: int) -> Header | None:
+        with suppress(Damaged):
+            return chain.read_header(store, Entry(number))
+        return None
+
+    numbers = range(first, head.number)
+    at = bisect_left(numbers, safe, key=lambda number: of.time if (of := header(number)) else 0)
+    return header(first + at) or head, 0 if at else first - 1
+
+
+class Shipper:
+    def __init__(self, config: Config, watchdog: Watchdog) -> None:
+        self.config, self.store = config, config.store()
+        self.out = Writer(self.store, f"{config.host} {uuid.uuid4().hex[:8]}", config.recipients)
+        voters = {"zookeeper": config.zookeeper, "kraft": config.controllers}
+        self.quorum = connect(*of_both({m: of for m, of in voters.items() if of}, "offsite.toml"))
+        self.brokers = Brokers(config.brokers)
+        self.rounds = Rounds(self.quorum, self.brokers, self.out, config.project, watchdog.progress)
+        self.watch, self.saying = Watch(), Sparing(HOUR)
+        rank = sorted(config.brokers).index(config.broker_id)
+        self._patience = config.every * (TAKEOVER + STAGGER * rank)
+        self._quiet: float | None = None  # since when no other has written; None: not listed yet
+        self._reviewed, self._missing, self._failed = -HOUR, 0, 0
+
+    def turn(self) -> float:
+        """Ship a round, or follow the shipper that does. Returns the seconds to the next turn."""
+        began, every = time.monotonic(), self.config.every
+        role, why, pause = "standing by", "", every / 2
+        try:
+            if self._my_turn():
+                role, pause = "shipping", every
+                self._review()
+                why = self.rounds.run(began + 0.75 * every)
+        except Overtaken:
+            role, self._quiet = "standing by", None
+        except OSError as error:
+            why = str(error)
+        self.out.begin()
+        self._failed = self._failed + 1 if why else 0
+        if why:
+            pause = every * (AGAIN if self._failed % YIELD else TAKEOVER + 2)
+        if self.saying.now("turn", f"{role} {why}"):
+            say(f"offsite: {role}{why and ': '}{why}", 4 if why else 6)
+        self._tell(role, why)
+        return pause - (time.monotonic() - began)
+
+    def _my_turn(self) -> bool:
+        """Read what others have written. Raises OSError."""
+        out = self.out
+        if self._quiet is None:
+            self._list()
+        with suppress(Damaged):  # the listing before a takeover deals with it
+            while header := chain.read_header(self.store, Entry(out.number)):
+                self._follow(header)
+        if out.head and out.head.writer == out.name:
+            return True
+        assert self._quiet is not None
+        # This host's last process is dead, and a new chain has nobody to wait for.
+        mine = not out.head or out.head.writer.startswith(f"{self.config.host} ")
+        return (mine or time.monotonic() - self._quiet > self._patience) and not self._list()
+
+    def _list(self) -> bool:
+        """Go to the chain's end, also past missing objects. Returns whether there was any news."""
+        last = max(self.store.entries(self.out.number - 1), default=None)
+        try:
+            if header := last and chain.read_header(self.store, last):
+                self._follow(header)
+        except Damaged as damage:
+            raise OSError(f"{damage}: delete it, or begin a new copy at another url") from None
+        self._quiet = self._quiet or time.monotonic()
+        return bool(last)
+
+    def _follow(self, header: Header) -> None:
+        self.out.head, self._quiet = header, time.monotonic()
+        self.out.begin()
+
+    def _review(self) -> None:
+        if self.out.head and time.monotonic() - self._reviewed > HOUR:
+            safe = time.time() - self.config.days * DAY + MARGIN
+            self.rounds.horizon, self._missing = horizon(self.store, self.out.head, safe)
+            self._reviewed = time.monotonic()
+
+    def _tell(self, role: str, why: str) -> None:
+        state, topics, lost = self.out.head.state if self.out.head else None, [], ""
+        if state and (age := self.watch.age(state)) > LATE:
+            with suppress(OSError):
+                self.brokers.look(self.config.brokers)
+            names = state.logs.keys() & self.brokers.partitions
+            starts, ends = self.brokers.offsets(names, first=True), self.brokers.offsets(names)
+            topics = threatened(state, age, self.config.retention, starts, ends)
+        logs = state.logs.values() if state else ()
+        if any(log.copying and log.kept.since <= self._missing for log in logs):
+            lost = (
+                f"the store has lost {name_of(self._missing)}, so the log is being copied again: "
+                f"does it keep objects for {self.config.days} days, as offsite.days says?"
+            )
+        self.watch.tell(state, role, why, topics, lost)
+
+
+def serve(config: Config) -> int:
+    """Take turns until SIGTERM."""
+    stop, watchdog = Stop().install(), Watchdog()
+    shipper = Shipper(config, watchdog)
+    watchdog.ready()
+    while not stop:
+        pause = shipper.turn()
+        notify(f"WATCHDOG=1\nSTATUS={one_line(shipper.watch.status)}")
+        stop.wait(pause, watchdog, shipper.watch.status)
+    shipper.quorum.close()
+    return 0

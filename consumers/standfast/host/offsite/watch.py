@@ -1,0 +1,74 @@
+"""What a shipper tells of the copy: its age, and the alarms."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from standfast.common.metrics.text import publish, sample
+from standfast.supervision import HOUR, Sparing, alarm, over, some
+
+if TYPE_CHECKING:
+    from standfast.host.offsite.chain import State
+
+LATE = 300.0  # seconds
+CAUSES = {
+    "offsite-late": "the off-site copy is current again",
+    "offsite-retention": "retention no longer threatens the off-site copy",
+    "offsite-missing": "the off-site copy no longer needs what its store has lost",
+}
+
+
+def threatened(
+    state: State, age: float, retention: float, starts: Mapping[str, int], ends: Mapping[str, int]
+) -> list[str]:
+    """Return the topics of a late copy whose retention will soon delete what is not copied: by
+    time (`retention` is the default, in seconds), or because little that was copied is left. Pure.
+    """
+    found = set()
+    for name, log in state.logs.items():
+        topic, start = name.rpartition("-")[0], starts.get(name, 0)
+        settings, waiting = state.topics[topic].settings, ends.get(name, log.end) - log.end
+        kept = int(settings.get("retention.ms", 1000 * retention)) / 1000
+        soon = 0 <= kept < 2 * age or (start > log.start and 3 * (log.end - start) < waiting)
+        if soon and waiting > 0 and "delete" in settings.get("cleanup.policy", "delete"):
+            found.add(topic)
+    return sorted(found)
+
+
+class Watch:
+    """A standby tells the same as the shipper at work, from the headers that it reads."""
+
+    def __init__(self) -> None:
+        self._began, self._saying, self._known = time.time(), Sparing(HOUR), set[str]()
+        self.status = ""  # for systemd; `standfastctl status` reads it
+
+    def age(self, state: State | None) -> float:
+        """Seconds since the last cut, or without one since this process began."""
+        return max(0.0, time.time() - ((state and state.cut.time) or self._began))
+
+    def tell(self, state: State | None, role: str, why: str, topics: list[str], lost: str) -> None:
+        """`why` the last turn failed, the `threatened` topics, and what the store has `lost`."""
+        cut, age = state.cut.time if state else 0.0, self.age(state)
+        filling = bool(state and state.filling)
+        figures = {"timestamp_seconds": cut, "filling": filling, "shipping": role == "shipping"}
+        publish("offsite", [sample(f"offsite_{name}", of) for name, of in figures.items()])
+        notes = ["older records are still being copied"] * filling + [why] * bool(why)
+        self.status = "; ".join([f"{role}, up to {cut:.0f}", *notes])
+        late = (
+            f"the off-site copy is {age / 60:.0f} min old" if cut else "there is no off-site copy"
+        )
+        soon = f"retention deletes records of {some(topics)} before they are copied"
+        found = {
+            "offsite-late": f"{late}: {why or 'no shipper makes progress'}" * (age > LATE),
+            "offsite-retention": f"{soon}: raise it, or repair the copy" * bool(topics),
+            "offsite-missing": lost,
+        }
+        for cause, sentence in found.items():
+            if sentence and self._saying.now(cause, ""):
+                alarm(cause, sentence)
+            # Once also for the alarms of the process before this one.
+            elif not sentence and cut and (self._saying.over(cause) or cause not in self._known):
+                over(cause, CAUSES[cause])
+            self._known |= {cause} if cut else set()

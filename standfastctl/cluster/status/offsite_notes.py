@@ -1,0 +1,31 @@
+"""The notes of `status` on the off-site copy, and on the hold that a restore from it leaves."""
+
+from __future__ import annotations
+
+from standfastctl.cluster.model import OFFSITE, UNITS, Cluster
+from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.status.explain import Cause, Explain
+from standfastctl.cluster.status.offsite import view
+from standfastctl.cluster.words import few
+
+LATE = 60.0  # seconds
+RELEASE = "standfastctl offsite --release, when the consumers have caught up"
+
+
+def notes(cluster: Cluster, seen: Snapshot, explain: Explain) -> list[Cause]:
+    """Note a copy that is late, shippers that do not run, and the hold after a restore."""
+    found = []
+    if of := view(cluster, seen):
+        here = [
+            name for name in cluster.hosts if name in seen.machines and name not in explain.away
+        ]
+        down = explain.together(OFFSITE, here, lambda n: explain.unit(n, OFFSITE, UNITS[OFFSITE]))
+        found += [Cause(cause.what, cause.do, "full") for cause in down]
+        if of.seconds is None or of.seconds > LATE:
+            age = "is not made yet" if of.seconds is None else f"is {of.seconds / 60:.0f} min old"
+            what = f"the off-site copy {age}{of.said and ': '}{of.said}"
+            found.append(Cause(what, f"standfastctl logs {OFFSITE}", "full"))
+    if held := [name for name, topic in seen.topics.topics.items() if topic.held]:
+        what = f"since the restore, retention deletes nothing in {few(sorted(held), 3)}"
+        found.append(Cause(what, RELEASE, "full"))
+    return found

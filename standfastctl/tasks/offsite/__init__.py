@@ -1,0 +1,1 @@
+"""The off-site copy: the project folder for it, its check, and the restore from it."""

@@ -1,0 +1,66 @@
+"""Where a restored cluster's replicas go, and at which offsets and epoch it goes on. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from itertools import count, takewhile, zip_longest
+
+from standfast.host.offsite.chain import GENERATION, State
+from standfast.host.offsite.segments import STEP
+from standfastctl.cluster.model import Cluster
+
+QUARTER = 6 * 3600.0  # seconds in which no partition is taken to get STEP records
+MOST_STEPS = 100
+
+
+def replicas(cluster: Cluster, state: State) -> dict[str, list[int]]:
+    """Return each partition's brokers: the same as before if the inventory has them, or else in
+    turn, with neighbours from different racks.
+    """
+    racks: dict[str, list[int]] = {}
+    for host in cluster.hosts.values():
+        racks.setdefault(host.rack, []).append(host.broker_id)
+    ring = [n for row in zip_longest(*racks.values()) for n in row if n is not None]
+    found, counts = {}, replication(cluster, state)
+    for turn, (name, log) in enumerate(sorted(state.logs.items())):
+        wanted = counts[name.rpartition("-")[0]]
+        same = len(log.replicas) == wanted and set(log.replicas) <= set(ring)
+        found[name] = [*log.replicas] if same else (2 * ring)[turn % len(ring) :][:wanted]
+    return found
+
+
+def replication(cluster: Cluster, state: State) -> dict[str, int]:
+    """By topic: the inventory's, or else the copy's. A partition that was being moved had more."""
+    found: dict[str, int] = {}
+    for name, log in state.logs.items():
+        topic = name.rpartition("-")[0]
+        found[topic] = min(found.get(topic, len(cluster.hosts)), len(log.replicas))
+    return found | {name: topic.replication for name, topic in cluster.all_topics.items()}
+
+
+def resume(state: State, newest: State, now: float) -> dict[str, int]:
+    """Return the offset of each partition's next record, beyond any that the lost cluster can have
+    used since the copy's `newest` state. No client remembers one in Kafka's own topics.
+    """
+    steps = 2 + int(max(0.0, now - (newest.cut.time or now)) // QUARTER)
+    found = {}
+    for name, log in state.logs.items():
+        ahead = max(log.end, newest.logs.get(name, log).end) // STEP - log.end // STEP
+        jump = min(MOST_STEPS, ahead + steps)  # the newest may be forged
+        found[name] = 0 if name.startswith("__") else (log.end // STEP + jump) * STEP
+    return found
+
+
+def jumps(state: State, offsets: Mapping[str, int]) -> Iterator[str]:
+    """Yield a line for each topic: where its partitions' records end, and where new ones begin."""
+    for topic in sorted(name for name in state.topics if not name.startswith("__")):
+        names = (f"{topic}-{number}" for number in count())
+        own = list(takewhile(state.logs.__contains__, names))
+        ends = ", ".join(str(state.logs[name].end) for name in own)
+        new = min((offsets[name] for name in own), default=0)
+        yield f"{topic}: restored below the offsets {ends}; new records begin at {new} or above"
+
+
+def epoch(state: State) -> int:
+    """A leader epoch above all of the lost cluster: its clients would ignore a lower one."""
+    return (state.generation + 1) * GENERATION

@@ -1,0 +1,98 @@
+"""`standfastctl offsite`: check the copy, or end the hold on retention after a restore."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import asdict
+
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
+
+from standfast.common.servers.ask_kafka import words
+from standfast.host.offsite.check import Report, check
+from standfast.host.offsite.reader import Copy
+from standfast.host.offsite.store import opened
+from standfast.host.offsite.watch import LATE
+from standfastctl import connect, resume, tasks
+from standfastctl.cluster.files.layout import SHIPPER
+from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.observed import snapshot
+from standfastctl.cluster.roll.commands import tool
+from standfastctl.cluster.words import few
+from standfastctl.errors import RefusedError, RemoteError, Unreachable
+from standfastctl.queries import ask
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.offsite import source
+
+LONGEST = {False: 3600.0, True: 86_400.0}  # seconds for a check, by whether it reads everything
+ANSWER = 30.0
+DAMAGE = "delete the altered objects; the shipper then copies the log again within an hour"
+
+
+def main(everything: bool, key: str, as_json: bool) -> int:
+    """Check the copy. Return 0 if it is whole and current."""
+    cluster = connect.begin("off-site copy of")
+    if not (own := cluster.offsite):
+        raise RefusedError("the inventory has no `offsite`", "docs/operate/offsite.md sets it up")
+    if key:  # it must not reach a host
+        copy = Copy(opened(own.url, source.login(own)), own.url)
+        report = check(copy, everything, source.private_key(key)[0])
+    else:
+        report = _on_a_host(cluster, everything)
+    age = time.time() - report.cut
+    if as_json:
+        print(json.dumps({**asdict(report), "good": report.good}, indent=1))
+        return int(not report.good or age > LATE)
+    print(*source.told(report), sep="\n")
+    if report.faults:
+        print(f"next: {DAMAGE}")
+    elif age > LATE or not report.good:
+        print("the copy is not current\nnext: standfastctl status")
+    return int(not report.good or age > LATE)
+
+
+def _on_a_host(cluster: Cluster, everything: bool) -> Report:
+    line = tool(f"nice standfast offsite check {SHIPPER}{' --all' * everything}")
+    failed = OSError("every host is left out")
+    for name in cluster.there(cluster.hosts):
+        try:
+            return tasks.read_from(
+                cluster, name, line, lambda of: Report(**of), LONGEST[everything]
+            )
+        except Unreachable as error:
+            failed = error
+    raise failed
+
+
+def release(yes: bool) -> int:
+    """Put back the retention that each topic had. Return the exit code."""
+    cluster = connect.begin("retention of")
+    if complaint := (found := snapshot.topics(ask.topics(cluster))).complaint:
+        raise RemoteError(f"kafka: {complaint}", "standfastctl status")
+    if not (held := {name: topic for name, topic in found.topics.items() if topic.held}):
+        print("no topic's retention is on hold")
+        return 0
+    print(f"Kafka then deletes what is older than the retention of {few(held)}, read or not")
+    if not tasks.may(cluster, yes, "offsite", "End the hold?"):
+        connect.die("offsite: declined; nothing was changed")
+
+    def entry(name: str, value: str | None) -> ConfigEntry:
+        how = AlterConfigOpType.DELETE if value is None else AlterConfigOpType.SET
+        return ConfigEntry(name, value or "", incremental_operation=how)
+
+    changes = [
+        ConfigResource(
+            "topic", name, incremental_configs=[entry(k, of.own.get(k)) for k in of.held]
+        )
+        for name, of in held.items()
+    ]
+    with Lock(cluster, cluster.present, "the end of a hold on retention"):
+        admin = connect.admin(cluster)
+        try:
+            for done in admin.incremental_alter_configs(changes, request_timeout=ANSWER).values():
+                done.result()
+        except KafkaException as error:
+            raise RemoteError(f"kafka: {words(error)}", resume.command()) from error
+    print("retention runs again")
+    return 0

@@ -1,0 +1,207 @@
+"""`standfastctl restore-site`: build the cluster on bare machines from its off-site copy.
+
+Install; write the replicas; make the metadata as `restore` does; start. A note on each host says
+that its replicas are a restore's, and how far they are, so the command can be run again.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+
+from standfast.common.servers.retention import held
+from standfast.host.offsite.chain import State
+from standfast.host.offsite.check import Report, check
+from standfast.host.offsite.reader import Copy
+from standfast.host.offsite.unpack import NOTE, Job
+from standfastctl import connect, resume, tasks
+from standfastctl.cluster.files.layout import DATA
+from standfastctl.cluster.model import Cluster, Stage
+from standfastctl.cluster.recovery.partitions import Copy as Replica
+from standfastctl.cluster.recovery.rebuild import Rebuilt, unthrottled
+from standfastctl.cluster.roll.commands import sh
+from standfastctl.cluster.settings.values import topic_values
+from standfastctl.cluster.sizes import show_size
+from standfastctl.cluster.words import listed
+from standfastctl.errors import RefusedError, RemoteError, ending
+from standfastctl.tasks.backup import restore, restore_checks
+from standfastctl.tasks.backup.stores import STORES
+from standfastctl.tasks.deploy import Part, deploy
+from standfastctl.tasks.lock import Lock
+from standfastctl.tasks.offsite import hosts, layout, source
+from standfastctl.tasks.offsite.fetch import copy_at
+
+TASK = "restore-site"
+ALIVE = 120.0  # seconds: a copy that is younger is still being written
+RECOVERS = 10e6  # bytes a second at which a broker must read its restored log
+# "noted" for an unfinished restore, "used" for any other records, and "" on a bare host.
+HAS = sh(
+    f"if [ -e {DATA}/{NOTE} ]; then echo noted; "
+    f"elif ls -d {DATA}/*-[0-9]* >/dev/null 2>&1; then echo used; fi"
+)
+
+
+def main(url: str, key: str, until: str, discard: bool, yes: bool) -> int:
+    """Restore, and return the exit code."""
+    private, text = source.private_key(key)
+    cluster = connect.begin("restore of")
+    _check_inventory(cluster, url)
+    copy = copy_at(url, until)
+    newest = copy.last if not until else Copy(copy.store, url).last
+    print(f"checking the copy up to {source.when(copy.last.time)}", flush=True)
+    report = check(copy, key=private)
+    _preview(copy, report, newest.time, discard)
+    # The same object also if the copy grows, or --until was an age.
+    stored = max(copy.last.time, copy.entries[copy.last.number].stored)
+    again = resume.command(until=source.when(math.ceil(stored)))
+    with ending(TASK, again), Lock(cluster, cluster.present, "a restore of the site"):
+        if not _written(cluster):
+            if not tasks.may(cluster, yes, TASK, f"Restore it onto {listed(cluster.hosts)}?"):
+                connect.die(f"{TASK}: declined; nothing was changed")
+            given = {"url": url, "login": source.login(), "key": text}
+            _write(cluster, copy, report, newest.state, given, discard)
+        tasks.all_of(tasks.run_on(cluster, cluster.hosts, sh(f"rm -f {DATA}/{NOTE}", "sync")))
+    with ending(TASK, "standfastctl deploy"), Lock(cluster, cluster.present, "a restore"):
+        _start(cluster, report.size)
+    print("Retention deletes nothing until you run standfastctl offsite --release.")
+    print("next: standfastctl audit, which names what the sinks lack; then standfastctl refill")
+    return 0
+
+
+def _check_inventory(cluster: Cluster, url: str) -> None:
+    if not cluster.offsite or cluster.offsite.url.rstrip("/") == url.rstrip("/"):
+        raise RefusedError(
+            "refused: the restored cluster needs a place for a copy of its own",
+            f"set offsite.url in {cluster.path.name} to a new folder or prefix",
+        )
+    if cluster.migrating or cluster.securing:
+        raise RefusedError(
+            "refused: the project is between two modes, or on its way to TLS",
+            "remove migrating.json and securing.json from the authority folder, and keep only one "
+            "of `zookeeper` and `metadata: kraft`",
+        )
+
+
+def _preview(copy: Copy, report: Report, newest: float, discard: bool) -> None:
+    """Say what comes back and what is lost. Raises RefusedError for a damaged copy."""
+    state = copy.last.state
+    print(*source.told(report), sep="\n")
+    if not (report.good or discard):
+        raise RefusedError(
+            "refused, and nothing was changed: the copy is not whole",
+            f"name an earlier time with --until, or accept it: {resume.command(discard=True)}",
+        )
+    print(f"{len(state.topics)} topics with {len(state.logs)} partitions come back")
+    if report.cut:
+        print(f"What was acknowledged after {source.when(report.cut)} may be lost.")
+    if report.faults or report.lost:
+        print("Around the missing offsets, a transaction may come back in part, or though aborted.")
+    if time.time() - newest < ALIVE:
+        print(
+            "The site was alive a moment ago. In a rehearsal, first take the sinks and `alert` out."
+        )
+
+
+def _written(cluster: Cluster) -> bool:
+    """Whether an interrupted restore has only the start left. Raises RefusedError unless the
+    machines are bare, or hold what such a restore has left.
+    """
+    has = {
+        name: of.strip()
+        for name, of in tasks.all_of(tasks.run_on(cluster, cluster.hosts, HAS)).items()
+    }
+    noted = set(has.values()) == {"noted"}
+    store, serving = STORES[cluster.metadata], noted and restore_checks.quorum_serves(cluster)
+    if serving:
+        return store.knows_cluster(cluster)
+    holds = tasks.all_of(tasks.run_on(cluster, cluster.voters, store.HOLDS))
+    used = [
+        name for name in cluster.nodes if has.get(name) == "used" or holds.get(name, "").strip()
+    ]
+    if used:
+        raise RefusedError(
+            f"refused, and nothing was changed: {listed(used)} hold a cluster's data",
+            "name bare machines in the inventory; if a restore came this far: standfastctl deploy",
+        )
+    return False
+
+
+def _write(
+    cluster: Cluster,
+    copy: Copy,
+    report: Report,
+    newest: State,
+    given: Mapping[str, object],
+    discard: bool,
+) -> None:
+    state, store = copy.last.state, STORES[cluster.metadata]
+    print("installing", flush=True)
+    deploy(cluster, quiet=True, part=Part.FILES)
+    store.format_empty_brokers(cluster, state.cluster)
+    placed, offsets = layout.replicas(cluster, state), layout.resume(state, newest, time.time())
+    jobs = {
+        name: Job(
+            report.first, copy.last.number, copy.last.digest,
+            {p: offsets[p] for p, brokers in placed.items() if host.broker_id in brokers}, discard,
+        )
+        for name, host in cluster.hosts.items()
+    }  # fmt: skip
+    print(f"each host reads {show_size(report.size)} from the store", flush=True)
+    try:
+        results = hosts.unpack(cluster, jobs, given)
+    except RemoteError as error:
+        error.add_note("for a damaged object, name an earlier time with --until, or add --discard")
+        raise
+    _same(jobs, [result.lost for result in results])
+    found = {name: spans for result in results for name, spans in result.lost.items()}
+    for line in (*{fault for result in results for fault in result.faults}, *source.lost(found)):
+        print(line)
+    print(*layout.jumps(state, offsets), sep="\n")
+    passwords = cluster.passwords() if cluster.stage >= Stage.APPLICATIONS else {}
+    made = metadata(cluster, state, store.newest(cluster, {}))
+    serving = restore_checks.quorum_serves(cluster)
+    store.write(cluster, tasks.console(), made, state.cluster, passwords, serving)
+
+
+def _same(jobs: Mapping[str, Job], lost: list[dict[str, list[tuple[int, int]]]]) -> None:
+    """Raise RemoteError if a read failed on one host alone: its replicas would differ."""
+    for job, own in zip(jobs.values(), lost, strict=True):
+        if any(own.get(name) != of[name] for of in lost for name in of.keys() & job.resume):
+            then = f"move {DATA} away on every host, and run {resume.command()}"
+            raise RemoteError("the hosts did not get the same objects from the store", then)
+
+
+def metadata(cluster: Cluster, state: State, before: Mapping[str, object]) -> Rebuilt:
+    """Return the metadata for the restored replicas, all of them in sync, with retention on hold.
+    `before` is the store's for a cluster that has none left.
+    """
+    disks: dict[int, dict[str, Replica]] = {host.broker_id: {} for host in cluster.hosts.values()}
+    for name, brokers in layout.replicas(cluster, state).items():
+        its = state.topics[name.rpartition("-")[0]].id
+        for broker in brokers:
+            disks[broker][name] = Replica(noted=layout.epoch(state) - 1, topic_id=its)
+    wanted = {name: topic_values(cluster, topic) for name, topic in cluster.all_topics.items()}
+    settings = {
+        name: unthrottled(topic.settings) | dict(wanted.get(name, {}))
+        for name, topic in state.topics.items()
+    }
+    settings = {name: of if name.startswith("__") else held(of) for name, of in settings.items()}
+    counts = layout.replication(cluster, state)
+    return STORES[cluster.metadata].restored(before, disks, settings, counts, time.time())
+
+
+def _start(cluster: Cluster, size: int) -> None:
+    """A broker rebuilds its indexes first, for which a deploy may not wait long enough."""
+    print("starting the brokers, which read all of the log", flush=True)
+    try:
+        deploy(cluster, quiet=True, part=Part.SERVICES)
+    except RemoteError:
+        with suppress(OSError):
+            tasks.all_of(tasks.run_on(cluster, cluster.hosts, "systemctl is-active kafka.service"))
+            print("the brokers are still reading", flush=True)
+            restore.wait_until_whole(cluster, restore.WHOLE + size / RECOVERS)
+    deploy(cluster, quiet=True)
+    restore.wait_until_whole(cluster, restore.WHOLE)
+    print("every replica is in sync")

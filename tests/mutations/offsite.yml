@@ -1,0 +1,67 @@
+# What makes the off-site copy whole, and keeps a restore from bringing back anything else.
+
+consumers/standfast/host/offsite/cut.py:
+  tests: [standfast/host/offsite/test_transactions]
+  without:
+    - why: A cut counts only while the transaction log stands still.
+      text: if glance.before[name] == glance.after[name]]
+      becomes: ']'
+    - why: Producers with an earlier moment get its offsets.
+      text: earlier.append((its, ends))
+      becomes: earlier.append((its, {}))
+
+consumers/standfast/host/offsite/segments.py:
+  tests: [standfast/host/offsite/test_transactions]
+  without:
+    - why: A commit after the cut becomes an abort.
+      text: os.pwrite(file.fileno(), abort, batch.position)
+      becomes: pass
+    - why: A transaction that was decided at the cut commits.
+      text: if before and producer in committing else
+      becomes: if False else
+
+consumers/standfast/host/offsite/rounds.py:
+  tests: [standfast/host/offsite/test_copy, standfast/host/offsite/test_transactions]
+  without:
+    - why: A corrupt batch is not shipped.
+      text: batches(content, check=True)
+      becomes: batches(content)
+    - why: Another cluster does not write into the chain.
+      text: (state.cluster, state.generation) != (own.cluster, own.generation)
+      becomes: state.cluster != own.cluster
+    - why: A recreated topic is copied anew.
+      text: topics[name].id == of.id
+      becomes: 'True'
+    - why: What expires is copied again.
+      text: bases.expiring(name, log, self.horizon) or
+      becomes: ''
+
+consumers/standfast/host/offsite/reader.py:
+  tests: [standfast/host/offsite/test_copy]
+  without:
+    - why: An object that its successor does not vouch for is not restored.
+      text: held[0].digest != found[0].previous
+      becomes: 'False'
+    - why: Records that a leader's log lost do not come back beside their successors.
+      text: for since, offset in log.rewinds if number < since
+      becomes: for since, offset in ()
+    - why: The store's time decides what is earlier, not an intruder's.
+      text: if self.entries[n].stored <= until]
+      becomes: ']'
+
+consumers/standfast/host/offsite/unpack.py:
+  tests: [standfast/host/offsite/test_copy]
+  without:
+    - why: A broker's records are never replaced.
+      text: or (there and not (data / NOTE).exists())
+      becomes: ''
+    - why: A resumed restore cuts off what was written after its note.
+      text: os.truncate(path, run.size)
+      becomes: pass
+
+consumers/standfast/host/offsite/store.py:
+  tests: [standfast/host/offsite/test_copy]
+  without:
+    - why: A second shipper cannot replace an object.
+      text: os.link(partial, self._path / name)
+      becomes: partial.replace(self._path / name)

@@ -1,0 +1,135 @@
+"""The project folder in a copy, the restored cluster's layout, and what restore-site refuses."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from standfast.common.servers import retention
+from standfast.host.offsite.chain import Base, Cut, Log, State, Topic
+from standfast.host.offsite.reader import Copy
+from standfastctl import tasks
+from standfastctl.cluster.model import Offsite, Security
+from standfastctl.cluster.status import offsite
+from standfastctl.connect import authority
+from standfastctl.errors import RefusedError
+from standfastctl.tasks.backup import backup, restore_checks
+from standfastctl.tasks.offsite import layout, project, restore
+from tests.unit import snapshots_base as captured
+from tests.unit.offsite_base import KEY, RECIPIENT, World, shipper_on
+from tests.unit.verify_base import lab
+
+OFFSITE = Offsite("/mnt/copy", (RECIPIENT,))
+BASE = Base(1, 0, 0, 0.0)
+
+
+def state(end=5, replicas=(3, 1, 2), time=1000.0):
+    logs = {
+        name: Log(replicas, 0, end, BASE) for name in ("own-0", "own-1", "__consumer_offsets-0")
+    }
+    topics = {
+        "own": Topic("o" * 22, {"retention.ms": "7"}),
+        "__consumer_offsets": Topic("c" * 22, {}),
+    }
+    return State("c" * 22, 0, topics, logs, Cut(time))
+
+
+def test_the_project_comes_back_without_its_claim_on_the_old_addresses(tmp_path, monkeypatch):
+    (old := tmp_path / "old").mkdir()
+    for module in (project, backup):
+        monkeypatch.setattr(module, "PROJECT", old)
+    (old / "site.yml").write_text("name: lab")
+    (old / "site.yml").chmod(0o755)
+    whole = lab()
+    cluster = replace(
+        whole, path=old / "site.yml", offsite=OFFSITE, security=Security(old / "authority"),
+        ssh=type(whole.ssh)(), sinks={}, consumers={}, applications={}, monitors={},
+    )  # fmt: skip
+    assert project.digest(cluster) == ""
+    authority.operator(cluster)
+    authority.claim(cluster)
+    before = project.digest(cluster)
+    (old / "authority/billing").mkdir()
+    (old / "authority/billing/identity.pem").write_text("issued on this control node")
+    assert project.digest(cluster) == before
+    (tmp_path / "store").mkdir()
+    (tmp_path / "project").write_bytes(project.packed(cluster))
+    (shipper := shipper_on(World(), tmp_path)).turn()
+    (new := tmp_path / "new").mkdir()
+    names = project.unpack(Copy(shipper.store, ""), KEY, new)
+    assert names[0] == "site.yml" and (new / "site.yml").stat().st_mode & 0o777 == 0o700
+    assert all((new / name).read_bytes() == (old / name).read_bytes() for name in names)
+    assert "authority/cluster.key" in names and "authority/cluster.json" not in names
+    with pytest.raises(RefusedError, match="exists already"):
+        project.unpack(Copy(shipper.store, ""), KEY, new)
+    (old / "site.yml").write_text("name: lab  # changed")
+    assert project.digest(cluster) != before
+
+
+def test_no_offset_of_the_lost_cluster_is_used_again():
+    def resume(newest, hours):
+        return layout.resume(state(), state(newest), 1000 + 3600 * hours)
+
+    assert resume(5, 0) == {"own-0": 2 * 10**9, "own-1": 2 * 10**9, "__consumer_offsets-0": 0}
+    assert resume(5, 24)["own-0"] == resume(4 * 10**9, 0)["own-0"] == 6 * 10**9
+    assert resume(2**62, 0)["own-0"] == 100 * 10**9
+
+
+def test_the_metadata_has_ids_a_new_epoch_and_the_hold():
+    made = restore.metadata(lab(), state(replicas=(7, 8, 9)), {}).topics
+    own = made["own"]
+    assert (own.id, retention.released(own.config)) == ("o" * 22, {"retention.ms": "7"})
+    assert min(map(int, own.config.values())) >= retention.HOLD and len(own.config) == 2
+    assert {(*p.isr, p.epoch) for p in own.partitions} == {(1, 2, 3, 1_000_000)}
+
+
+@pytest.mark.parametrize("value", ["-1", "0", "604800000", str(2**63 - 1)])
+def test_a_hold_can_be_put_back_also_after_a_second_restore(value):
+    own = {"retention.ms": value, "segment.ms": "1"}
+    assert retention.released(retention.held(retention.held(own))) == own
+
+
+@pytest.mark.parametrize(
+    ("host", "voter", "refused"),
+    [("", "", False), ("noted", "", False), ("used", "", True), ("noted", "log.1", True)],
+)
+def test_machines_with_data_are_refused(monkeypatch, host, voter, refused):
+    def run_on(_, names, command):
+        return dict.fromkeys(names, host if command == restore.HAS else voter)
+
+    monkeypatch.setattr(tasks, "run_on", run_on)
+    monkeypatch.setattr(restore_checks, "quorum_serves", lambda _: False)
+    if refused:
+        with pytest.raises(RefusedError, match="hold a cluster's data"):
+            restore._written(lab())
+    else:
+        assert restore._written(lab()) is False
+
+
+def test_a_damaged_copy_needs_discard_and_the_new_cluster_another_url(tmp_path):
+    report = restore.Report(1, 1, 1, 1, 1.0, 2.0, False, {"own-0": [(1, 3)]}, ["it is missing"], [])
+    copy = SimpleNamespace(last=SimpleNamespace(state=state()))
+    with pytest.raises(RefusedError, match="not whole"):
+        restore._preview(copy, report, 0, discard=False)
+    restore._preview(copy, report, 0, discard=True)
+    with pytest.raises(RefusedError, match="a copy of its own"):
+        restore._check_inventory(replace(lab(), offsite=OFFSITE), "/mnt/copy/")
+
+
+def test_hosts_that_read_different_objects_are_not_started():
+    jobs = {name: restore.Job(1, 1, "", {"own-0": 0}) for name in ("kafka1", "kafka2")}
+    restore._same(jobs, [{"own-0": [(1, 2)]}] * 2)
+    with pytest.raises(OSError, match="did not get the same objects"):
+        restore._same(jobs, [{"own-0": [(1, 2)]}, {}])
+
+
+def test_status_gives_the_age_and_the_shippers_reason():
+    seen, cluster = captured.seen("healthy"), replace(lab(), offsite=OFFSITE)
+    assert offsite.view(cluster, seen) == offsite.OffsiteView(None, "", "no shipper reports")
+    said = {"kafka1": f"standing by, up to {seen.at - 90:.0f}", "kafka2": "shipping, up to 1; why"}
+    machines = dict(seen.machines)
+    for name, text in said.items():
+        unit = {"consumer-offsite.service": {"ActiveState": "active", "StatusText": text}}
+        machines[name] = replace(machines[name], units={**machines[name].units, **unit})
+    found = offsite.view(cluster, replace(seen, machines=machines))
+    assert (round(found.seconds, -1), found.by, found.said) == (90, "kafka2", "why")
