@@ -63,6 +63,10 @@ class Programs:
         """Run Life.java as an application; the block's end kills it."""
         return self._java("Life", str(self.folder / name / JAVA), topic, str(rate))
 
+    def outliving(self, name: str, topic: str) -> AbstractContextManager[subprocess.Popen]:
+        """Run Site.java likewise."""
+        return self._java("Site", str(self.folder / name / JAVA), topic)
+
     def kcat(self, name: str, *words: str, text: str = "") -> subprocess.CompletedProcess[str]:
         """Run kcat in an application's folder, with `text` as its input."""
         return subprocess.run(

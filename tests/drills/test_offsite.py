@@ -1,0 +1,210 @@
+"""Every machine and the project folder are destroyed under load, and the log comes back."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import threading
+import time
+from collections import Counter
+from contextlib import closing
+
+import pytest
+import yaml
+from confluent_kafka import TopicPartition
+
+from standfast.common.servers import questions
+from standfast.host.salvage.leader import Leader
+from standfastctl import connect
+from standfastctl.cluster.inventory.load import load
+from standfastctl.connect.inventory import become_operator
+from standfastctl.drills import fab as tasks
+from standfastctl.drills.deploys import deploy
+from standfastctl.drills.fab import fab
+from standfastctl.drills.outside import outside
+from standfastctl.drills.stream import Stream
+from standfastctl.drills.wait import LONG, NotYet, wait_until
+from standfastctl.lab import ssh
+from standfastctl.lab.machine import Lab
+from standfastctl.tasks.identity.settings import JAVA
+from tests.drills.common import LONGEST, staged, went_well
+from tests.drills.programs import Programs, kafka_4
+from tests.lab.common import inventory_with, status
+from tests.lab.states import anew
+from tests.seaweedfs import LOGIN, Seaweed, program
+from tests.unit.offsite_base import IDENTITY, RECIPIENT
+
+pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="release", on="three")
+BEFORE = 15.0  # seconds before the disaster, up to which everything must come back
+TELLER = {"writes": ["orders"], "reads": ["orders"], "transactional": "teller-"}
+
+
+def raw(cluster):
+    """Every batch of the users' topics, by partition."""
+    brokers = {host.broker_id: cluster.brokers[name] for name, host in cluster.hosts.items()}
+    seen = questions.each(questions.kafka_partitions, brokers, 3)
+    found = {}
+    for name, partition in next(iter(seen.values())).items():
+        if name.startswith(("trades", "orders")):
+            with closing(Leader(brokers[partition.leader], LONG)) as leader:
+                found[name] = list(leader.batches(name, 0))
+    return found
+
+
+def shipping(cluster, but=""):
+    def current():
+        copy = status(cluster)[0]["offsite"]
+        if copy["by"] in ("", but) or copy["said"] or (copy["seconds"] or LONG) > BEFORE:
+            raise NotYet(str(copy))
+        return copy["by"]
+
+    return wait_until(current, 2 * LONG, "a current copy", every=2)
+
+
+class Project:
+    """An empty folder on a new control node, which has only the bucket and the private key."""
+
+    def __init__(self, folder):
+        self.folder, self.inventory = folder, folder / "inventory/production.yml"
+        folder.mkdir()
+        own = {
+            n: of for n, of in os.environ.items() if not n.startswith(("INVENTORY", "STANDFAST"))
+        }
+        self.environment = own | {
+            "AWS_ACCESS_KEY_ID": LOGIN.key,
+            "AWS_SECRET_ACCESS_KEY": LOGIN.secret,
+        }
+
+    def run(self, *words, code=0, killed_at=None):
+        said = ""
+        with subprocess.Popen(
+            ["timeout", str(LONGEST), *tasks.PROGRAM, *words], cwd=self.folder, text=True,
+            env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        ) as process:  # fmt: skip
+            for line in process.stdout:
+                print(line, end="", flush=True)
+                said += line
+                if killed_at and killed_at in line:
+                    process.terminate()
+                    return said
+        assert process.returncode == code and not killed_at
+        return said
+
+
+def elsewhere(project, old):
+    """Edit the inventory as the command says, and provide bare machines at other addresses."""
+    tree = yaml.safe_load(next(project.folder.glob(f"outside/**/{old.path.name}")).read_text())
+    for host in tree["hosts"].values():
+        host["address"] = host["address"].replace("0.1", "0.2")
+    tree["offsite"] |= {"url": f"{tree['offsite']['url']}-2"}
+    tree["offsite"]["secret_file"] = f"outside{tree['offsite']['secret_file']}"
+    tree["ssh"] |= {"config": str(old.ssh.config), "known_hosts": str(old.ssh.known_hosts)}
+    project.inventory.parent.mkdir()
+    project.inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
+    for built in ("dist", "cache"):  # the lab has no network
+        (project.folder / "build" / built).symlink_to(connect.ROOT / "build" / built)
+    new = Lab.load(project.inventory)
+    with outside():
+        for name in old.hosts:
+            new.replace(name, bare=False)
+    ssh.prepare(new.plan)
+    connect.read_ssh_anew()
+    return load(project.inventory, project.folder)
+
+
+def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure):
+    with outside():
+        program()
+        programs = Programs(tmp_path, kafka_4())
+    anew(cluster, cluster.path, bare=[])
+    (first := tmp_path / "first").mkdir()
+    (first / "secret").write_text(LOGIN.secret)
+    (key := tmp_path / "key").write_text(f"{IDENTITY}\n")
+    with Seaweed(tmp_path / "s3", "198.18.0.1") as s3:
+        url = f"{s3.url}/site"
+        own = {"url": url, "recipients": [RECIPIENT], "access_key": LOGIN.key}
+        inventory = inventory_with(
+            cluster, first, offsite={**own, "secret_file": str(first / "secret")},
+            topics={"orders": {"partitions": 3}}, applications={"teller": TELLER},
+        )  # fmt: skip
+        old, lab = load(inventory), Lab.load(inventory)
+        print(went_well(fab(inventory, "preflight")).text)
+        staged(inventory)
+        assert deploy(inventory).changes == 0
+        went_well(fab(inventory, "identity", "teller"))
+        shutil.copytree(old.security.authority / "teller", tmp_path / "teller")
+        with (tmp_path / "teller" / JAVA).open("a") as settings:
+            both = f"{old.bootstrap},{old.bootstrap.replace('0.1', '0.2')}"
+            settings.write(f"\nbootstrap.servers={both}\n")
+        with programs.outliving("teller", "orders") as java:
+            lines = []
+            threading.Thread(target=lambda: lines.extend(java.stdout), daemon=True).start()
+
+            def numbers(word, since=0):
+                return [line.split()[1] for line in lines[since:] if line.startswith(word)]
+
+            with Stream(old, tmp_path / "stream", rate=200, name="site") as stream:
+                stream.start()
+                wait_until(lambda: len(numbers("read")) > 30, 2 * LONG, "transactions")
+                group = connect.consumer(old, "readers")
+                group.commit(offsets=[TopicPartition("trades", 1, 7)], asynchronous=False)
+                group.close()
+                dead = shipping(old)
+                print(went_well(fab(inventory, "offsite", "--all")).text)
+                with outside():
+                    lab.cut(dead)
+                shipping(old, but=dead)
+                print(fab(inventory, "status").text)
+                stream.refresh()
+                acknowledged, committed = len(stream.history), numbers("committed")
+                before = raw(old)
+                time.sleep(BEFORE)
+                with outside():
+                    lab.cut(*(name for name in old.hosts if name != dead))
+                stream.kill()
+            shutil.rmtree(old.security.authority)
+            shutil.rmtree(first)
+            lost_at, began = len(lines), time.monotonic()
+
+            project, restore = Project(tmp_path / "second"), ("restore-site", url, str(key))
+            project.run(*restore)
+            new = elsewhere(project, old)
+            project.run(*restore, killed_at="restored below the offsets")
+            project.run(*restore)
+            figure("restore-site, killed once", time.monotonic() - began)
+            become_operator(new)
+            after = raw(new)
+            assert {name: after[name][: len(of)] for name, of in before.items()} == before
+            group = connect.consumer(new, "readers")
+            assert group.committed([TopicPartition("trades", 1)], LONG)[0].offset == 7
+            group.close()
+
+            wait_until(lambda: len(numbers("committed", lost_at)) > 40, 3 * LONG, "new commits")
+            fresh = numbers("committed", lost_at)[2:]  # the first may be from before
+            read = lambda: Counter(numbers("read"))  # noqa: E731
+            wait_until(lambda: all(read()[n] == 3 for n in fresh), 2 * LONG, "the old consumer")
+        log = Counter(m.value().decode() for m in connect.topic_log(new, "orders", LONG))
+        assert {*committed, *fresh} <= log.keys()
+        last = str(max(map(int, log)))  # the kill may have left its markers under way
+        assert {count for number, count in log.items() if number != last} == {3}
+        assert all(int(number) % 5 for number in log)
+
+        project.run("audit", code=1)  # the sinks were on the hosts
+        project.run("refill")
+        project.run("audit")
+        said = project.run("audit", "--json", f"--ledger={stream.ledger}", code=1)
+        ledger = json.loads(said[said.index("{") : said.rindex("}") + 1])["ledger"]
+        missing = sum(last - first + 1 for first, last in ledger["missing"])
+        print(
+            f"{ledger['acknowledged']} acknowledged, {acknowledged} of them in time; {missing} lost"
+        )
+        assert missing <= ledger["acknowledged"] - acknowledged
+        assert "offsite --release" in project.run("status")
+        project.run("verify")
+        project.run("offsite", "--release")
+        assert "offsite --release" not in project.run("status")
+        assert "complete from" in project.run("offsite", f"--key={key}", "--all")
+        assert "hold a cluster's data" in project.run(*restore, code=1)
