@@ -12,7 +12,7 @@ OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-lab \
   release-check test-long test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
-  bench bench-intake bench-spool bench-store bench-handler bench-metrics bench-rest bench-deploy bench-failover bench-growth
+  bench bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-rest bench-deploy bench-failover bench-growth
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -178,7 +178,7 @@ audit-deps: .venv/.whole build/tools/.whole ## has a Python package that is inst
 parts: .venv/.whole build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m standfastctl.archives.parts
 
-bench: bench-deploy bench-failover bench-intake bench-spool bench-store bench-handler bench-metrics bench-growth ## all of them: hours
+bench: bench-deploy bench-failover bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-growth ## all of them: hours
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
 
 bench-deploy: setup dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
@@ -201,6 +201,9 @@ bench-store: setup dist ## the collector into SQLite and PostgreSQL, against the
 
 bench-handler: setup dist ## a handler against FastStream and Quix Streams, into PostgreSQL; best with no lab up
 	@$(VENV)python -m bench.handler $(WITH)
+
+bench-offsite: setup dist ## shipping and restoring against a plain copy, and what a producer pays; needs micromamba, and no lab up
+	@$(VENV)python -m bench.offsite $(WITH)
 
 bench-metrics: setup dist ## what the JMX agent costs: throughput with and without, a scrape at 5,000 partitions
 	@$(VENV)python -m bench.metrics
