@@ -151,7 +151,7 @@ def shipper_on(world, folder, host="kafka1"):
         project.write_bytes(b"digest 1.0\n" + encrypted(b"project", [RECIPIENT]))
     config = shipper.Config(
         host, int(host[-1]), {1: "", 2: ""}, str(folder / "store"), (RECIPIENT,), 30, 86400.0,
-        project, zookeeper=("127.0.0.1:1",), every=80.0,
+        project, folder, zookeeper=("127.0.0.1:1",), every=80.0,
     )  # fmt: skip
     one = shipper.Shipper(config, Watchdog())
     one.brokers = one.rounds._brokers = world

@@ -1,7 +1,7 @@
 """The service that keeps the off-site copy. One runs on each host.
 
 Whichever wrote the chain's last object goes on. The others read its headers, and take over when
-none comes. The store is the only state, and its conditional put the only lock.
+none comes. The store says how far the copy is, and its conditional put is the only lock.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ MARGIN = 2 * DAY  # so long before an object expires, what it holds is copied ag
 class Config:
     """offsite.toml. The store keeps an object for `days`. `retention` is the brokers' default, and
     `every` the time between two rounds, in seconds. `apart` is as for store.Folder, and
-    `libraries` has boto3 and pyrage. The rest is as for the guardian.
+    `libraries` has boto3 and pyrage. `home` is its state directory. The rest is as for a guardian.
     """
 
     host: str
@@ -46,6 +46,7 @@ class Config:
     days: int
     retention: float
     project: Path
+    home: Path
     access_key: str = ""
     secret_key: str = ""
     apart: tuple[Path, ...] = ()
@@ -90,7 +91,7 @@ class Shipper:
         self.quorum = connect(*of_both({m: of for m, of in voters.items() if of}, "offsite.toml"))
         self.brokers = Brokers(config.brokers)
         self.rounds = Rounds(self.quorum, self.brokers, self.out, config.project, watchdog.progress)
-        self.watch, self.saying = Watch(), Sparing(HOUR)
+        self.watch, self.saying = Watch(config.home), Sparing(HOUR)
         rank = sorted(config.brokers).index(config.broker_id)
         self._patience = config.every * (TAKEOVER + STAGGER * rank)
         self._quiet: float | None = None  # since when no other has written; None: not listed yet

@@ -7,9 +7,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from standfast.common.metrics.text import publish, sample
-from standfast.supervision import HOUR, Sparing, alarm, over, some
+from standfast.host.gate import held
+from standfast.supervision import HOUR, Sparing, some
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from standfast.host.offsite.chain import State
 
 LATE = 300.0  # seconds
@@ -40,8 +43,9 @@ def threatened(
 class Watch:
     """A standby tells the same as the shipper at work, from the headers that it reads."""
 
-    def __init__(self) -> None:
-        self._began, self._saying, self._known = time.time(), Sparing(HOUR), set[str]()
+    def __init__(self, home: Path) -> None:
+        """`home` keeps the alarms that stand, so that a later process ends them."""
+        self._home, self._began, self._saying = home, time.time(), Sparing(HOUR)
         self.status = ""  # for systemd; `standfastctl status` reads it
 
     def age(self, state: State | None) -> float:
@@ -67,8 +71,7 @@ class Watch:
         }
         for cause, sentence in found.items():
             if sentence and self._saying.now(cause, ""):
-                alarm(cause, sentence)
-            # Once also for the alarms of the process before this one.
-            elif not sentence and cut and (self._saying.over(cause) or cause not in self._known):
-                over(cause, CAUSES[cause])
-            self._known |= {cause} if cut else set()
+                held.tell(self._home, cause, sentence)
+            elif not sentence and cut:
+                self._saying.over(cause)
+                held.over(self._home, cause, CAUSES[cause])
