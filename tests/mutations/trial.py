@@ -59,6 +59,7 @@ class Trial:
                 env={
                     **os.environ,
                     "PYTHONPATH": f"{copy}:{copy / 'consumers'}",
+                    "CI": "true",  # Hypothesis then tries the same cases as in `make test`
                     "PYTHONDONTWRITEBYTECODE": "1",
                     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # they take longer than most tests
                     "TMPDIR": str(scratch),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from os.path import commonprefix
 from typing import Any
 
 import pytest
@@ -113,8 +114,9 @@ def test_whatever_befell_the_brokers_no_acknowledged_record_is_lost(
             leader, epoch = able[0], epoch + 1
             noted[leader], begin = epoch, len(logs[leader])
         if leader in alive and len(in_sync) > 1:
-            common = min(len(logs[n]) for n in in_sync)
-            acknowledged = max(acknowledged, logs[leader][:common], key=len)
+            # A follower that has yet to cut off an older leader's records counts only up to them.
+            common = commonprefix([logs[n] for n in in_sync])
+            acknowledged = max(acknowledged, list(common), key=len)
     copies = [Copy(log[-1][0] if log else -1, len(log), noted=noted[n]) for n, log in logs.items()]
     for best in state(made(*copies))["isr"]:
         assert logs[best - 1][: len(acknowledged)] == acknowledged
