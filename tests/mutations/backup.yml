@@ -21,11 +21,11 @@ standfastctl/cluster/recovery/rebuild.py:
   tests: [cluster/recovery/test_tree]
   without:
     - why: An older leader's copy may be longer, and lack what was acknowledged later.
-      text: 'return (copy.epoch if copy.epoch >= 0 else copy.noted, copy.end)'
+      text: return max(copy.epoch, copy.noted), copy.end
       becomes: return (0, copy.end)
-    - why: A log that retention emptied is no older than one that it did not reach.
-      text: copy.epoch if copy.epoch >= 0 else copy.noted
-      becomes: copy.epoch
+    - why: The last leader has what it committed, also if it holds no record of its own epoch.
+      text: max(copy.epoch, copy.noted), copy.end
+      becomes: copy.epoch, copy.end
     - why: A damaged copy does not lead while a whole one is there.
       text: '{n: copy for n, copy in kept.items() if not copy.fault} or kept'
       becomes: kept

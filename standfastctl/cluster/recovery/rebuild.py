@@ -143,7 +143,7 @@ def _doubtful(there: Mapping[int, Copy], possible: Collection[int], wanted: int)
     """Whether a replica may be lost. If one of the `possible` holders has no intact replica, a
     folder of an older leader epoch does not stand in for it: it may be left over from a move.
     """
-    epochs = [_rank(copy)[0] for copy in there.values() if not copy.fault]
+    epochs = [_tail(copy)[0] for copy in there.values() if not copy.fault]
     if len(epochs) < wanted:
         return True
     return len(epochs) < len(possible) and epochs.count(max(epochs)) < wanted
@@ -155,12 +155,18 @@ def _state(there: Mapping[int, Copy], replicas: list[int]) -> Partition:
     """
     kept = {n: copy for n, copy in there.items() if n in replicas}
     pool = {n: copy for n, copy in kept.items() if not copy.fault} or kept
-    best = max(map(_rank, pool.values()), default=None)
-    in_sync = [n for n, copy in sorted(pool.items()) if _rank(copy) == best] or list(replicas)
+    best = max(pool.values(), key=_rank, default=Copy())
+    in_sync = [n for n, of in sorted(pool.items()) if _tail(of) == _tail(best)] or list(replicas)
     # Use a new epoch: a later leader's records must not look like an earlier leader's.
     epoch = max((max(copy.epoch, copy.noted) for copy in there.values()), default=-1) + 1
     return Partition(replicas, in_sync, epoch)
 
 
 def _rank(copy: Copy) -> tuple[int, int]:
+    """An epoch in which it led without a record counts: it may have committed older ones then."""
+    return max(copy.epoch, copy.noted), copy.end
+
+
+def _tail(copy: Copy) -> tuple[int, int]:
+    """Two replicas that agree in this hold the same records."""
     return (copy.epoch if copy.epoch >= 0 else copy.noted, copy.end)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from os.path import commonprefix
+from itertools import takewhile
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from standfast.host.topics.plan import assignment
@@ -80,6 +80,9 @@ Logs = dict[int, list[tuple[int, int]]]  # by broker, each record as its leader'
 
 @settings(max_examples=300, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from(["write", "fetch", "die", "back"]), st.integers(0, 2))))
+@example(
+    [("write", 0), ("fetch", 2), ("die", 0), ("write", 1), ("die", 1), ("back", 0), ("fetch", 0)]
+)
 def test_whatever_befell_the_brokers_no_acknowledged_record_is_lost(
     steps: list[tuple[str, int]],
 ) -> None:
@@ -115,8 +118,9 @@ def test_whatever_befell_the_brokers_no_acknowledged_record_is_lost(
             noted[leader], begin = epoch, len(logs[leader])
         if leader in alive and len(in_sync) > 1:
             # A follower that has yet to cut off an older leader's records counts only up to them.
-            common = commonprefix([logs[n] for n in in_sync])
-            acknowledged = max(acknowledged, list(common), key=len)
+            rows = zip(*(logs[n] for n in in_sync), strict=False)
+            common = [row[0] for row in takewhile(lambda row: len(set(row)) == 1, rows)]
+            acknowledged = max(acknowledged, common, key=len)
     copies = [Copy(log[-1][0] if log else -1, len(log), noted=noted[n]) for n, log in logs.items()]
     for best in state(made(*copies))["isr"]:
         assert logs[best - 1][: len(acknowledged)] == acknowledged
