@@ -14,9 +14,10 @@ def test_systemd_is_told_through_its_socket(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        systemd.bind(str(tmp_path / "notify"))
+        monkeypatch.chdir(tmp_path)  # its whole path may be too long for a socket
+        systemd.bind("notify")
         systemd.settimeout(1)
-        monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))
+        monkeypatch.setenv("NOTIFY_SOCKET", "notify")
         watchdog = Watchdog()
         watchdog.ready()
         watchdog.ready()
