@@ -95,7 +95,7 @@ release-check: setup dist build/release/.whole ## from the wheel: a cluster's li
 	@$(VENV)python -m hatchling build --target wheel --directory build/release/wheel
 	@build/release/bin/pip install --quiet --disable-pip-version-check --no-deps --force-reinstall build/release/wheel/*.whl
 	@STANDFAST_PROJECT=$(CURDIR) build/release/bin/python -P -m standfastctl.archives
-	@failed=0; for lab in lab lab-kraft; do \
+	@failed=0; for lab in lab lab-kraft lab-kraft-three; do \
 	  INVENTORY=inventory/$$lab.yml $(VENV)pytest $(DRILL) -v --tier release --program build/release/bin/standfastctl \
 	    -k '$(ONLY)' $(LAB_FOLDERS) || [ $$? = 5 ] || failed=1; done; \
 	  [ -s build/release-check.txt ] || { echo "release-check: no part ran; ONLY takes a file's name, such as test_restore"; exit 1; }; \

@@ -160,7 +160,10 @@ def test_the_log_comes_back(site, tmp_path, monkeypatch):
     assert Data(site.data).noted("plain-0") >= GENERATION
     again = Transactions(cluster, "hanging")
     again.one()
-    assert Counter(value for _, value in log(cluster, "orders").values())[b"hanging 1"] == 3
+    wait_until(  # the markers follow the commit
+        lambda: [of for _, of in log(cluster, "orders").values()].count(b"hanging 1") == 3,
+        PATIENCE, "a new transaction",
+    )  # fmt: skip
 
     monkeypatch.setattr(connect, "begin", lambda _: cluster)
     monkeypatch.setattr(offsite, "Lock", lambda *_: nullcontext())
