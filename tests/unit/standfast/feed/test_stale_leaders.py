@@ -16,11 +16,17 @@ def test_a_producer_that_has_seen_a_higher_epoch_is_replaced(tmp_path, monkeypat
     monkeypatch.setattr(clients.log("feed"), "warning", lambda text, *of: said.append(text % of))
     with Feed([kafka.bootstrap], "trades", spool=tmp_path, drain=0) as feed:
         assert feed.wait_acknowledged(feed.send(b"k", b"before"), 20)
-        kafka.once_led("trades", -1, 100)
-        feed._sender._producer.list_topics("trades", 20)
-        until(lambda: feed.send(b"k", b"after") and said, "a warning")
+
+        def misled():  # another request may get that one answer
+            kafka.once_led("trades", -1, 100)
+            topics = feed._sender._producer.list_topics("trades", 20).topics
+            return topics["trades"].partitions[0].leader == -1
+
+        until(misled, "the producer to get that answer")
+        # Feeds of earlier tests may still warn too.
+        until(lambda: feed.send(b"k", b"after") and "keeps to" in "".join(said), "a warning")
         assert feed.wait_acknowledged(timeout=20)
-    assert "broker 1 leads trades/0, and the producer keeps to -1" in said[0]
+    assert "broker 1 leads trades/0, and the producer keeps to -1" in "".join(said)
     assert len(kafka.log("trades")) == feed.sent
 
 
