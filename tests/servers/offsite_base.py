@@ -22,11 +22,12 @@ from tests.servers.security.conftest import PATIENCE, mode, registered
 from tests.unit.offsite_base import KEY, RECIPIENT, encrypted
 from tests.unit.verify_base import lab
 
+DELAY = "log.initial.task.delay.ms"  # retention runs only in the second life
 SETTINGS = {
     "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2",
     "transaction.state.log.num.partitions": "3", "min.insync.replicas": "1",
     "transaction.state.log.min.isr": "1", "log.retention.check.interval.ms": "500",
-    "log.initial.task.delay.ms": "0",
+    DELAY: "3600000",
 }  # fmt: skip
 
 
@@ -91,6 +92,8 @@ class Site:
         report, state = check(copy, everything=True, key=KEY), copy.last.state
         assert report.good and not report.healed, report
         self.data.mkdir(parents=True)
+        kafka = replace(self.cluster.kafka, settings={**self.cluster.kafka.settings, DELAY: "0"})
+        self.cluster = replace(self.cluster, kafka=kafka)
         offsets = layout.resume(state, state, time.time())
         job = Job(report.first, copy.last.number, copy.last.digest, offsets)
         Unpacking(copy, job, self.data).run(KEY, lambda _: None)

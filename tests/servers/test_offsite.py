@@ -81,11 +81,11 @@ class Transactions(threading.Thread):
         for partition in range(3):
             self.producer.produce("orders", value, partition=partition)
         if self.number % 5:
-            self.producer.commit_transaction(5)
+            self.producer.commit_transaction(30)
             self.committed.append(value)
         else:
-            self.producer.flush(5)
-            self.producer.abort_transaction(5)
+            self.producer.flush(30)
+            self.producer.abort_transaction(30)
 
     def run(self):
         with suppress(KafkaException):
@@ -120,9 +120,7 @@ def test_the_log_comes_back(site, tmp_path, monkeypatch):
         return state and state.cut.time > since and not state.filling
 
     wait_until(lambda: shipped(0), PATIENCE, "a first copy")
-    # It expires between the copy and the restore.
-    expires = time.time() + 8
-    send(cluster, "old", ["kept"], timestamp=int(1000 * (expires - 3600)))
+    send(cluster, "old", ["kept"], timestamp=int(1000 * (time.time() - 7200)))
     before = {topic: log(cluster, topic) for topic in ("plain", "old")}
     due, since = {value for writer in writers for value in writer.committed[:]}, time.time()
     wait_until(lambda: shipped(since), PATIENCE, "a cut")
@@ -135,7 +133,6 @@ def test_the_log_comes_back(site, tmp_path, monkeypatch):
     for writer in writers:
         writer.wanted = False
 
-    time.sleep(max(0, expires - time.time()))
     state = site.restore(config)
     partitions = partial(questions.kafka_partitions, cluster.bootstrap, 5)
     wait_until(lambda: all(p.leader > 0 for p in partitions().values()), PATIENCE, "leaders")
