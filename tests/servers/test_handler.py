@@ -203,7 +203,7 @@ FAULTS = {
     "with db": (as_context, ENDS),
     "COMMIT": (commits_quietly, ENDS),
     "COMMIT; BEGIN": (lambda db: db.execute("COMMIT; BEGIN"), ENDS),
-    "ROLLBACK": (lambda db: db.execute("ROLLBACK; INSERT INTO balances VALUES ('b', 1)"), ENDS),
+    "ROLLBACK": (lambda db: db.execute("ROLLBACK; INSERT INTO public.balances SELECT 1, 1"), ENDS),
     "ROLLBACK AND CHAIN": (lambda db: db.execute("ROLLBACK AND CHAIN"), ENDS),
 }  # fmt: skip
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -21,6 +22,7 @@ from standfast.host.guardian.log import Log
 from standfast.host.quorum import elector, kept, kraft
 from standfast.host.quorum.connect import connect
 from standfast.host.quorum.interface import ALONE, Action, Local, Record, Unknown
+from standfast.host.quorum.kraft import KRaftQuorum
 from standfast.host.timeline.journals import of_guardian
 from tests.unit.clock_base import Clock
 from tests.unit.controllers_base import Controller, address, disk
@@ -553,3 +555,13 @@ def test_no_replica_can_be_chosen_for_an_empty_isr(site: Site) -> None:
     site.kafka.change(isr=[], leader=NO_LEADER)
     with pytest.raises(Unknown, match="see the runbook's unsupported-feature"):
         connect("kraft", []).choose("trades", 0, 1, held=True)
+
+
+@pytest.mark.parametrize("intact", [True, False])
+def test_only_an_intact_broker_fences_the_others_before_it_leaves(monkeypatch, intact):
+    """The broker that leaves last stays in each ISR."""
+    own = SimpleNamespace(paper=False, fenced=False, endpoints={"SSL": "127.0.0.1:1"})
+    quorum = MagicMock(**{"_read.return_value.brokers": {1: own}})
+    monkeypatch.setattr(deregister, "may_live", lambda _: False)
+    assert KRaftQuorum.make_room(quorum, 1, "127.0.0.1:1", intact)
+    assert quorum._fence_others.called == intact
