@@ -59,7 +59,7 @@ def later(monkeypatch, days):
 def test_new_empty_recreated_and_deleted_topics(world, shipper, tmp_path):
     world.create("gone", 1)
     world.create("trades", 3)
-    world.fill(1)
+    world.fill(20)  # Longer than the first of its name, so only its id tells them apart.
     shipper.turn()
     del world.logs["gone-0"], world.settings["gone"]
     world.create("empty", 2, retention_ms="5")
