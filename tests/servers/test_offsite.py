@@ -44,7 +44,7 @@ def site(request, tmp_path, monkeypatch):
     with Site(getattr(request, "param", "kraft"), tmp_path) as found:
         admin = connect.admin(found.cluster)
         new = [NewTopic(name, count, 1, config=own) for name, (count, own) in TOPICS.items()]
-        for made in admin.create_topics(new).values():
+        for made in admin.create_topics(new, request_timeout=PATIENCE).values():
             made.result(PATIENCE)
         yield found
 
