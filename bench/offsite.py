@@ -161,6 +161,7 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
             done.result(LONG)
         settle(folder)
 
+    alone()  # warms the brokers up
     with Seaweed(folder / "s3") as s3:
         found = contest.hold({"alone": alone, "beside a shipper": beside}, rounds, before=emptied)
     emptied()
