@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
-import subprocess
 import threading
 import time
 from collections import Counter
 from contextlib import closing
 
 import pytest
-import yaml
 from confluent_kafka import TopicPartition
 
 from standfast.common.servers import questions
@@ -20,24 +17,22 @@ from standfast.host.salvage.leader import Leader
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.connect.inventory import become_operator
-from standfastctl.drills import fab as tasks
 from standfastctl.drills.deploys import deploy
 from standfastctl.drills.fab import fab
 from standfastctl.drills.outside import outside
 from standfastctl.drills.stream import Stream
-from standfastctl.drills.wait import LONG, NotYet, wait_until
-from standfastctl.lab import ssh
+from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.identity.settings import JAVA
-from tests.drills.common import LONGEST, staged, went_well
+from tests.drills.common import staged, went_well
+from tests.drills.offsite_base import BEFORE, Project, elsewhere, shipping
 from tests.drills.programs import Programs, kafka_4
-from tests.lab.common import inventory_with, status
+from tests.lab.common import inventory_with
 from tests.lab.states import anew
 from tests.seaweedfs import LOGIN, Seaweed, program
 from tests.unit.offsite_base import IDENTITY, RECIPIENT
 
 pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="release", on="three")
-BEFORE = 15.0  # seconds before the disaster, up to which everything must come back
 TELLER = {"writes": ["orders"], "reads": ["orders"], "transactional": "teller-"}
 
 
@@ -51,68 +46,6 @@ def raw(cluster):
             with closing(Leader(brokers[partition.leader], LONG)) as leader:
                 found[name] = list(leader.batches(name, 0))
     return found
-
-
-def shipping(cluster, but=""):
-    def current():
-        copy = status(cluster)[0]["offsite"]
-        if copy["by"] in ("", but) or copy["said"] or (copy["seconds"] or LONG) > BEFORE:
-            raise NotYet(str(copy))
-        return copy["by"]
-
-    return wait_until(current, 2 * LONG, "a current copy", every=2)
-
-
-class Project:
-    """An empty folder on a new control node, which has only the bucket and the private key."""
-
-    def __init__(self, folder):
-        self.folder, self.inventory = folder, folder / "inventory/production.yml"
-        folder.mkdir()
-        own = {
-            n: of for n, of in os.environ.items() if not n.startswith(("INVENTORY", "STANDFAST"))
-        }
-        self.environment = own | {
-            "AWS_ACCESS_KEY_ID": LOGIN.key,
-            "AWS_SECRET_ACCESS_KEY": LOGIN.secret,
-        }
-
-    def run(self, *words, code=0, killed_at=None):
-        said = ""
-        with subprocess.Popen(
-            ["timeout", str(LONGEST), *tasks.PROGRAM, *words], cwd=self.folder, text=True,
-            env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-        ) as process:  # fmt: skip
-            for line in process.stdout:
-                print(line, end="", flush=True)
-                said += line
-                if killed_at and killed_at in line:
-                    process.terminate()
-                    return said
-        assert process.returncode == code and not killed_at
-        return said
-
-
-def elsewhere(project, old):
-    """Edit the inventory as the command says, and provide bare machines at other addresses."""
-    tree = yaml.safe_load(next(project.folder.glob(f"outside/**/{old.path.name}")).read_text())
-    for host in tree["hosts"].values():
-        host["address"] = host["address"].replace("0.1", "0.2")
-    tree["offsite"] |= {"url": f"{tree['offsite']['url']}-2"}
-    tree["offsite"]["secret_file"] = f"outside{tree['offsite']['secret_file']}"
-    tree["ssh"] |= {"config": str(old.ssh.config), "known_hosts": str(old.ssh.known_hosts)}
-    project.inventory.parent.mkdir()
-    project.inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
-    for built in ("dist", "cache"):  # the lab has no network
-        (project.folder / "build" / built).symlink_to(connect.ROOT / "build" / built)
-    new = Lab.load(project.inventory)
-    with outside():
-        for name in old.hosts:
-            new.replace(name, bare=False)
-    ssh.prepare(new.plan)
-    connect.read_ssh_anew()
-    return load(project.inventory, project.folder)
 
 
 def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure):
@@ -137,7 +70,7 @@ def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure)
         went_well(fab(inventory, "identity", "teller"))
         shutil.copytree(old.security.authority / "teller", tmp_path / "teller")
         with (tmp_path / "teller" / JAVA).open("a") as settings:
-            both = f"{old.bootstrap},{old.bootstrap.replace('0.1', '0.2')}"
+            both = f"{old.bootstrap},{old.bootstrap.replace('0.1', '0.4')}"
             settings.write(f"\nbootstrap.servers={both}\n")
         with programs.outliving("teller", "orders") as java:
             lines = []
@@ -171,7 +104,7 @@ def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure)
 
             project, restore = Project(tmp_path / "second"), ("restore-site", url, str(key))
             project.run(*restore)
-            new = elsewhere(project, old)
+            new = elsewhere(project, old, f"{url}-2")
             project.run(*restore, killed_at="restored below the offsets")
             project.run(*restore)
             figure("restore-site, killed once", time.monotonic() - began)
