@@ -30,8 +30,9 @@ def checkout(commit: str, tmp_path: Path) -> Path:
         (tmp_path / "whole/build").mkdir()
         (tmp_path / "whole/build/lab").symlink_to(PROJECT / "build/lab")
         shutil.move(tmp_path / "whole", root)
+    builder = "standfastctl.archives" if (root / "standfastctl").is_dir() else "dist"
     with outside():  # it downloads its jars and wheels
-        _in_release(root, root / "inventory/lab.yml", sys.executable, "-m", "dist")
+        _in_release(root, root / "inventory/lab.yml", sys.executable, "-m", builder)
     return root
 
 

@@ -26,7 +26,7 @@ from tests.lab.states import anew
 
 OLDER = connect.ROOT / "standfastctl/drills/older"
 SERVERS = ("kafka", "zookeeper")
-RELEASES = ("11328ce", "64134f1")
+RELEASES = ("11328ce", "64134f1", "369679f1")
 pytestmark = pytest.mark.lab("own", zookeeper="long")
 
 
