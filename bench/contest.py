@@ -68,6 +68,12 @@ def hold(
     return found
 
 
+def cpu_seconds(pid: int) -> float:
+    """What a process has used so far, in all its threads."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
 def turn(found: Rounds, name: str, contestant: Callable[[], Figures], label: str) -> None:
     """Measure one contestant once, say so after `label`, and add the figures to `found`."""
     began = _ticks()

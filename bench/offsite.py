@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewTopic
@@ -148,9 +149,17 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
     def alone() -> Figures:
         return send(running, "trades", float("inf"), SENDING)
 
-    def beside() -> Figures:
-        with shipping(running, folder, f"{s3.url}/{time.time()}"):
-            return alone()
+    def beside(url: str) -> Figures:
+        assert s3.process
+        with shipping(running, folder, url) as process:
+            before, sent = contest.cpu_seconds(s3.process.pid), alone()
+            used = contest.cpu_seconds(process.pid), contest.cpu_seconds(s3.process.pid) - before
+        shares = (100 * seconds / SENDING for seconds in used)
+        return sent | dict(zip(("the shipper, % of a core", "SeaweedFS, %"), shares, strict=True))
+
+    def to_folder() -> Figures:
+        with TemporaryDirectory(dir=folder) as store:
+            return beside(store)
 
     def emptied() -> None:
         admin = connect.admin(running.cluster)
@@ -163,7 +172,12 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
 
     alone()  # warms the brokers up
     with Seaweed(folder / "s3") as s3:
-        found = contest.hold({"alone": alone, "beside a shipper": beside}, rounds, before=emptied)
+        contestants = {
+            "alone": alone,
+            "shipping to a folder": to_folder,
+            "shipping to SeaweedFS": lambda: beside(f"{s3.url}/{time.time()}"),
+        }
+        found = contest.hold(contestants, rounds, before=emptied)
     emptied()
     shutil.rmtree(folder / "s3")
     return found
@@ -171,9 +185,12 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
 
 def main() -> int:
     parser = contest.parser("offsite", __doc__, rounds=3)
-    parser.add_argument("--gigabytes", type=contest.count, nargs="+", default=[1, 10])
+    parser.add_argument("--gigabytes", type=contest.count, nargs="*", default=[1, 10])
     args = parser.parse_args()
-    with scratch(20 + 4 * max(args.gigabytes)) as folder, brokers(folder, 0, {}) as running:
+    with (
+        scratch(20 + 4 * max(args.gigabytes, default=0)) as folder,
+        brokers(folder, 0, {}) as running,
+    ):
         contest.publish("offsite-producer", producers(running, folder, args.rounds), "alone")
         admin, held = connect.admin(running.cluster), 0
         topic = NewTopic(TOPIC, 6, 1, config={"min.insync.replicas": "1"})
