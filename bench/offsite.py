@@ -89,6 +89,15 @@ def filled(bucket: Bucket) -> None:
     wait_until(done, 3600, "the copy", every=0.5)
 
 
+@contextmanager
+def store(folder: Path) -> Iterator[Seaweed]:
+    """A new store that has taken its first object, for which it needs many seconds."""
+    with Seaweed(folder / "s3") as s3:
+        s3.s3.put_object(Bucket="copies", Key="first", Body=bytes(1 << 20))
+        yield s3
+    shutil.rmtree(folder / "s3")
+
+
 def one_round(running: Brokers, folder: Path, up: Rounds, down: Rounds, label: str) -> None:
     """Copy there and back, both ways, with a new store."""
     files = sorted(folder.glob(f"*/broker-*/data/{TOPIC}-*/*.log"))
@@ -134,13 +143,12 @@ def one_round(running: Brokers, folder: Path, up: Rounds, down: Rounds, label: s
             raise OSError("the restore failed")
         return {MEMORY: most}
 
-    with Seaweed(folder / "s3") as s3:
+    with store(folder) as s3:
         url = f"{s3.url}/bench"
         timed(up, "a plain copy", upload)
         timed(up, "the shipper", ship)
         timed(down, "a plain copy", download)
         timed(down, "a restore", unpack)
-    shutil.rmtree(folder / "s3")
 
 
 def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
@@ -158,8 +166,8 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
         return sent | dict(zip(("the shipper, % of a core", "SeaweedFS, %"), shares, strict=True))
 
     def to_folder() -> Figures:
-        with TemporaryDirectory(dir=folder) as store:
-            return beside(store)
+        with TemporaryDirectory(dir=folder) as mounted:
+            return beside(mounted)
 
     def emptied() -> None:
         admin = connect.admin(running.cluster)
@@ -171,7 +179,7 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
         settle(folder)
 
     alone()  # warms the brokers up
-    with Seaweed(folder / "s3") as s3:
+    with store(folder) as s3:
         contestants = {
             "alone": alone,
             "shipping to a folder": to_folder,
@@ -179,7 +187,6 @@ def producers(running: Brokers, folder: Path, rounds: int) -> Rounds:
         }
         found = contest.hold(contestants, rounds, before=emptied)
     emptied()
-    shutil.rmtree(folder / "s3")
     return found
 
 

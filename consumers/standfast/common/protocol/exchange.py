@@ -43,7 +43,7 @@ def received(sock: socket.socket, most: int, deadline: float) -> bytes:
     if left <= 0:
         raise TimeoutError("timed out")
     sock.settimeout(left)
-    return sock.recv(most)
+    return sock.recv(min(most, 1 << 16))  # it allocates that much, and TLS returns 16 KB
 
 
 def _exactly(sock: socket.socket, size: int, deadline: float) -> bytes:

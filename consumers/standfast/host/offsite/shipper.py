@@ -23,11 +23,12 @@ from standfast.host.offsite.store import Entry, Login, Store, name_of, opened
 from standfast.host.offsite.watch import LATE, Watch, threatened
 from standfast.host.offsite.writer import Overtaken, Writer
 from standfast.host.quorum.connect import connect, of_both
-from standfast.supervision import HOUR, Sparing, Stop, Watchdog, notify, one_line, say
+from standfast.supervision import HOUR, Sparing, Stop, Watchdog, notify, one_line, say, turns
 
 TAKEOVER = 2.0  # rounds without a new object, after which the first standby takes over
 STAGGER, AGAIN = 0.4, 0.25  # rounds between two standbys; before a failed one is repeated
 YIELD = 5  # failed rounds in a row, after which the standbys get their turn
+CONNECTING = 2.0  # seconds for the quorum's client, so that the first round does not fail
 MARGIN = 2 * DAY  # so long before an object expires, what it holds is copied again
 
 
@@ -105,7 +106,7 @@ class Shipper:
             if self._my_turn():
                 role, pause = "shipping", every
                 self._review()
-                why = self.rounds.run(began + 0.75 * every)
+                why = self.rounds.run(began + 0.95 * every)
         except Overtaken:
             role, self._quiet = "standing by", None
         except OSError as error:
@@ -177,6 +178,10 @@ def serve(config: Config) -> int:
     stop, watchdog = Stop().install(), Watchdog()
     shipper = Shipper(config, watchdog)
     watchdog.ready()
+    for _ in turns(CONNECTING, 0.05):
+        with suppress(OSError):
+            shipper.quorum.look()
+            break
     while not stop:
         pause = shipper.turn()
         notify(f"WATCHDOG=1\nSTATUS={one_line(shipper.watch.status)}")

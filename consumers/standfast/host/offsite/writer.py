@@ -1,4 +1,4 @@
-"""Appends objects to a chain. One is encrypted and stored while the next is being filled."""
+"""Appends objects to a chain. One is stored while the next is being filled and encrypted."""
 
 from __future__ import annotations
 
@@ -50,9 +50,10 @@ class Writer:
     def flush(self, state: State, always: bool = True) -> None:
         """Begin to store the object, unless it is empty and not `always` wanted."""
         if always or self._pieces:
-            plain, self._chunks = b"".join(self._chunks), []
+            body, self._chunks = b"".join(self._chunks), []
+            body = body and keys.encrypted(body, self._recipients)
             self.stored()
-            self._putting = [self._pool.submit(self._put, state.dump(), self._pieces, plain)]
+            self._putting = [self._pool.submit(self._put, state.dump(), self._pieces, body)]
             self._pieces, self._size, self.number = [], 0, self.number + 1
 
     def stored(self) -> None:
@@ -60,8 +61,7 @@ class Writer:
         for putting in self._putting:
             putting.result()
 
-    def _put(self, state: bytes, pieces: list[Piece], plain: bytes) -> None:
-        body = plain and keys.encrypted(plain, self._recipients)
+    def _put(self, state: bytes, pieces: list[Piece], body: bytes) -> None:
         number = self.head.number + 1 if self.head else 1
         content = chain.pack(self.head, time.time(), self.name, state, pieces, body)
         if not self.store.put(name_of(number), content):
