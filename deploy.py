@@ -53,9 +53,12 @@ if walled:
     firewall.refuse()
 if managed:
     identity.forget()
+    archives.upload()
 
 base.install()
 base.configure()
+if managed:
+    archives.install()  # before the firewall's trial, which an upload could slow down
 
 if walled:
     firewall.configure()
@@ -64,7 +67,6 @@ if "database" in host.groups:
     postgresql.configure()
 
 if managed:
-    archives.install()
     sets.configure()
 if walled:
     identity.configure()

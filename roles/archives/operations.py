@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
-from pyinfra import host
-from pyinfra.api import FileUploadCommand, operation
+import gevent
+import paramiko
+from pyinfra import host, logger
+from pyinfra.api import FileUploadCommand, FunctionCommand, State, operation
+from pyinfra.api.host import Host
 
 import roles
 from roles.archives.facts import Unpacked
@@ -17,23 +20,57 @@ from standfastctl.cluster.files.render import Artifact
 
 SCRIPTS = f"{PROGRAMS}/scripts/"  # the libraries of the users' programs
 UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
+UPLOAD = "/var/tmp/standfast-{0.name}"
+_uploading: dict[str, gevent.Greenlet[..., str]] = {}  # by host; each returns why it failed, or ""
 
 
 @operation()
-def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | FileUploadCommand]:
+def begin_upload(wanted: Mapping[Artifact, Path], python: str) -> Iterator[FunctionCommand]:
+    """Upload the missing archives while the next operations run. `unpack` waits for them."""
+    if paths := _missing(wanted, python).values():
+        uploads = [roles.upload(str(path), UPLOAD.format(path)) for path in paths]
+        yield FunctionCommand(_begin, (uploads,), {})
+    else:
+        host.noop("every archive is unpacked")
+
+
+def _begin(state: State, host: Host, uploads: list[FileUploadCommand]) -> None:
+    def upload() -> str:
+        try:
+            sent = all(one.execute(state, host, {"_sudo": True}) for one in uploads)
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            return str(error) or type(error).__name__
+        return "" if sent else "see the error above"
+
+    _uploading[host.name] = gevent.spawn(upload)
+
+
+def _await(state: State, host: Host) -> bool:
+    if why := _uploading.pop(host.name).get():
+        space = "do /tmp and /var/tmp have space?"
+        logger.error(f"[{host.name}] standfast: cannot upload the archives ({why}): {space}")
+    return not why
+
+
+def _missing(wanted: Mapping[Artifact, Path], python: str) -> dict[Artifact, Path]:
+    there = roles.once(host, Unpacked)
+    return {a: path for a, path in wanted.items() if not is_there(a, there, python)}
+
+
+@operation()
+def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | FunctionCommand]:
     """Unpack each archive at its artifact's path. An upload that was cut short is found by its
     checksum. A tree for another Python than the machine's is replaced.
     """
-    there = roles.once(host, Unpacked)
-    missing = {a: path for a, path in wanted.items() if not is_there(a, there, python)}
+    there, missing = roles.once(host, Unpacked), _missing(wanted, python)
     links = [a for a in wanted if a.link and f"{a.link} -> {a.path}" not in there]
     if not missing and not links:
         host.noop("every archive is unpacked")
         return
+    if missing:
+        yield FunctionCommand(_await, (), {})
     for artifact, path in missing.items():
-        upload = f"/var/tmp/standfast-{path.name}"
-        yield roles.upload(str(path), upload)
-        yield " && ".join(commands(artifact, upload, sha256(path)))
+        yield " && ".join(commands(artifact, UPLOAD.format(path), sha256(path)))
     for artifact in links:
         new = f"{artifact.link}.new"
         yield f"ln -sfn {artifact.path} {new} && mv -T {new} {artifact.link}"

@@ -6,11 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
+import gevent
 import pytest
 from pyinfra.api.exceptions import DeployError
 
 import roles
 from roles import base
+from roles.archives import operations as archives
 from roles.archives.operations import is_there
 from roles.base.operations import installing, linking
 from roles.sets.operations import bring_up
@@ -52,6 +54,27 @@ def test_a_tree_for_another_python_is_unpacked_again() -> None:
     there = {tree.path, f"{tree.path}/.cp311", jars.path}
     assert is_there(tree, there, "3.11") and is_there(jars, there, "3.13")
     assert not is_there(tree, there, "3.13")
+
+
+def test_the_archives_travel_while_apt_runs_and_a_failure_stops_the_unpacking(caplog) -> None:
+    def upload(name):
+        def execute(*_):
+            if name == "full":
+                raise OSError("no space left")
+            sent.append(name)
+            return name != "refused"
+
+        return SimpleNamespace(execute=execute)
+
+    sent, host = [], SimpleNamespace(name="kafka1")
+    archives._begin(None, host, [upload("kafka"), upload("host")])
+    assert not sent
+    gevent.sleep(0)  # as an operation does that waits for its command
+    assert sent == ["kafka", "host"] and archives._await(None, host)
+    for name in ("full", "refused"):
+        archives._begin(None, host, [upload(name), upload("later")])
+        assert not archives._await(None, host) and "later" not in sent
+    assert "cannot upload the archives (no space left)" in caplog.text
 
 
 def test_apts_files_are_linked_only_where_apt_is() -> None:
