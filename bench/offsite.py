@@ -8,6 +8,7 @@ upload and download of its segment files. The store is SeaweedFS. All of it runs
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import shutil
@@ -91,9 +92,9 @@ def filled(bucket: Bucket) -> None:
 
 @contextmanager
 def store(folder: Path) -> Iterator[Seaweed]:
-    """A new store that has taken its first object, for which it needs many seconds."""
+    """A new store that has taken its first objects, for which it needs many seconds."""
     with Seaweed(folder / "s3") as s3:
-        s3.s3.put_object(Bucket="copies", Key="first", Body=bytes(1 << 20))
+        s3.s3.upload_fileobj(io.BytesIO(os.urandom(128 << 20)), "copies", "first")
         yield s3
     shutil.rmtree(folder / "s3")
 

@@ -37,6 +37,7 @@ class Writer:
         wait(self._putting)
         self._putting, self._pieces, self._size = [], list["Piece"](), 0
         self._chunks: list[bytes | memoryview] = []
+        self._last = self.head  # the last object that was flushed
         self.number = self.head.number + 1 if self.head else 1
 
     def add(self, piece: Piece, content: bytes | memoryview, state: State) -> None:
@@ -52,8 +53,10 @@ class Writer:
         if always or self._pieces:
             body, self._chunks = b"".join(self._chunks), []
             body = body and keys.encrypted(body, self._recipients)
+            body = chain.pack(self._last, time.time(), self.name, state.dump(), self._pieces, body)
+            self._last = chain.header_of(self.number, body)
             self.stored()
-            self._putting = [self._pool.submit(self._put, state.dump(), self._pieces, body)]
+            self._putting = [self._pool.submit(self._put, self._last, body)]
             self._pieces, self._size, self.number = [], 0, self.number + 1
 
     def stored(self) -> None:
@@ -61,9 +64,7 @@ class Writer:
         for putting in self._putting:
             putting.result()
 
-    def _put(self, state: bytes, pieces: list[Piece], body: bytes) -> None:
-        number = self.head.number + 1 if self.head else 1
-        content = chain.pack(self.head, time.time(), self.name, state, pieces, body)
-        if not self.store.put(name_of(number), content):
-            raise Overtaken(f"another shipper has written {name_of(number)}")
-        self.head = chain.header_of(number, content)
+    def _put(self, header: Header, content: bytes) -> None:
+        if not self.store.put(name_of(header.number), content):
+            raise Overtaken(f"another shipper has written {name_of(header.number)}")
+        self.head = header
