@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 
@@ -19,6 +20,11 @@ from tests.lab.common import status
 from tests.seaweedfs import LOGIN
 
 BEFORE = 15.0  # seconds before the disaster, up to which everything must come back
+
+
+def printed(said):
+    """The JSON object among a command's other lines."""
+    return json.loads(said[said.index("{") : said.rindex("}") + 1])
 
 
 def shipping(cluster, but=""):
@@ -71,7 +77,7 @@ def elsewhere(project, old, url):
     if file := tree["offsite"].get("secret_file"):
         tree["offsite"]["secret_file"] = f"outside{file}"
     tree["ssh"] |= {"config": str(old.ssh.config), "known_hosts": str(old.ssh.known_hosts)}
-    project.inventory.parent.mkdir()
+    project.inventory.parent.mkdir(exist_ok=True)
     project.inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
     for built in ("dist", "cache"):  # the lab has no network
         (project.folder / "build" / built).symlink_to(connect.ROOT / "build" / built)

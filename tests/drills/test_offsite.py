@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import threading
 import time
@@ -25,7 +24,7 @@ from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.identity.settings import JAVA
 from tests.drills.common import staged, went_well
-from tests.drills.offsite_base import BEFORE, Project, elsewhere, shipping
+from tests.drills.offsite_base import BEFORE, Project, elsewhere, printed, shipping
 from tests.drills.programs import Programs, kafka_4
 from tests.lab.common import inventory_with
 from tests.lab.states import anew
@@ -129,7 +128,7 @@ def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure)
         project.run("refill")
         project.run("audit")
         said = project.run("audit", "--json", f"--ledger={stream.ledger}", code=1)
-        ledger = json.loads(said[said.index("{") : said.rindex("}") + 1])["ledger"]
+        ledger = printed(said)["ledger"]
         missing = sum(last - first + 1 for first, last in ledger["missing"])
         print(
             f"{ledger['acknowledged']} acknowledged, {acknowledged} of them in time; {missing} lost"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ctypes
-import json
 import os
 import subprocess
 import time
@@ -22,7 +21,7 @@ from standfastctl.drills.wait import LONG, wait_until
 from standfastctl.lab import host as lab_host
 from standfastctl.lab.machine import Lab
 from tests.drills.common import staged
-from tests.drills.offsite_base import Project, elsewhere, shipping
+from tests.drills.offsite_base import Project, elsewhere, printed, shipping
 from tests.lab.common import everywhere, inventory_with, status
 from tests.lab.states import anew
 from tests.unit.offsite_base import IDENTITY, RECIPIENT
@@ -73,7 +72,7 @@ def test_a_folder_brings_the_log_back_and_the_copy_is_turned_off(cluster, tmp_pa
         stream.start()
         stream.flows()
         flowed = time.time()
-        copied = lambda: json.loads(fab(inventory, "offsite", "--json").text)["cut"] > flowed  # noqa: E731
+        copied = lambda: printed(fab(inventory, "offsite", "--json").text)["cut"] > flowed  # noqa: E731
         shipping(old)
         wait_until(copied, LONG, "a copy with records", every=2)
         everywhere(old.hosts, lambda name: connect.run(old, name, f"systemctl stop {UNIT}"))
@@ -90,15 +89,10 @@ def test_a_folder_brings_the_log_back_and_the_copy_is_turned_off(cluster, tmp_pa
         mount(lab, new.hosts, folder)
     project.run(*restore)
     project.run("refill", "--collector=collector")
-    said = project.run("audit", "--json", f"--ledger={stream.ledger}", code=1)
-    found = json.loads(said[said.index("{") : said.rindex("}") + 1])
+    found = printed(project.run("audit", "--json", f"--ledger={stream.ledger}", code=1))
     archive = found["collectors"]["archive"]["partitions"]
-
-    def count(spans):
-        return sum(last - first + 1 for first, last in spans)
-
     assert not [p for p in archive if p["missing"] or p["changed"] or p["gone"] or p["complaint"]]
-    assert all(p["records"] and p["stray"] for p in archive) and count(found["ledger"]["missing"])
+    assert all(p["records"] and p["stray"] for p in archive) and found["ledger"]["missing"]
     project.run("audit", code=1)
     project.run("verify")  # a canary reaches each sink, and the relay has the new addresses
     assert "complete from" in project.run("offsite", "--all")
