@@ -8,6 +8,12 @@ consumers/standfast/relay/body.py:
         self._text[start : self._at]).encode()
       becomes: |-
         json.dumps(json.loads(self._text[start : self._at]))).encode()
+    - why: A usual record has the size limit of any other.
+      text: len(key or b"") + len(value) > MAX_RECORD_BYTES
+      becomes: "False"
+    - why: A usual record's null is no text.
+      text: value is None or not (behind
+      becomes: not (behind
     - why: A field that is given twice is refused.
       text: seen.add(name)
       becomes: pass

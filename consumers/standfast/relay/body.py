@@ -38,6 +38,12 @@ _FIRST_FIELD = re.compile(rf"{_S}\{{{_S}(?:{_NAME}|\}}{_S})").match
 _NEXT_FIELD = re.compile(rf"{_S}(?:,{_S}{_NAME}|\}}{_S})").match
 _FIRST_ITEM = re.compile(rf"\[{_S}(\])?").match
 _NEXT_ITEM = re.compile(rf"{_S}(?:,|(\]))").match
+# What stands before the value of a usual record, and behind it up to the next record: perhaps a key
+# without escapes, and perhaps an event time.
+_KEY = rf'"key"{_S}:{_S}"([^"\\\x00-\x1f]*)"'
+_TIME = rf'"event_time"{_S}:{_S}(?:([1-9][0-9]*)|"([-+:.0-9TZ]*)")'
+_BEFORE_VALUE = re.compile(rf'{_S}\{{{_S}(?:{_KEY}{_S},{_S})?"value"{_S}:{_S}').match
+_BEHIND_VALUE = re.compile(rf"{_S}(?:,{_S}{_TIME}{_S})?\}}{_S},").match
 
 # Key, value, event time and headers, as `Feed.send_batch` takes them.
 Record = tuple[bytes | None, bytes | None, int | None, list[tuple[str, bytes | None]]]
@@ -69,7 +75,8 @@ def _no_constant(name: str) -> NoReturn:
 
 
 # Numbers are only skipped, so none is too long or too large.
-_decode = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant).raw_decode
+_decoder = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant)
+_decode, _scan = _decoder.raw_decode, _decoder.scan_once  # type: ignore[attr-defined]
 
 
 class _Reader:
@@ -96,9 +103,10 @@ class _Reader:
         found: list[Record] = []
         match = _FIRST_ITEM(self._text, self._at)
         while match and not match[1]:
+            self._at = match.end()
+            self._usual(found)
             if len(found) == MAX_RECORDS:
                 raise TooLarge("records", f"more than {MAX_RECORDS:,}: split the batch")
-            self._at = match.end()
             found.append(self._record(f"records[{len(found)}]."))
             match = _NEXT_ITEM(self._text, self._at)
         if not match:
@@ -107,6 +115,26 @@ class _Reader:
         if not found:
             raise UserError("records", "is empty: send at least one record")
         return found
+
+    def _usual(self, found: list[Record]) -> None:
+        """Read on as `_record` would, while the records have the usual form and a comma behind
+        them. It refuses nothing: whatever is in doubt is left to `_record`.
+        """
+        text = self._text
+        try:
+            while len(found) < MAX_RECORDS and (before := _BEFORE_VALUE(text, self._at)):
+                value, end = _scan(text, start := before.end())
+                if value is None or not (behind := _BEHIND_VALUE(text, end)):
+                    return
+                value = (value if type(value) is str else text[start:end]).encode()
+                key = None if (written := before[1]) is None else written.encode()
+                if len(key or b"") + len(value) > MAX_RECORD_BYTES:
+                    return
+                when = event_ms(behind[behind.lastindex][:80]) if behind.lastindex else None
+                found.append((key, value, when, []))
+                self._at = behind.end()
+        except (ValueError, RecursionError, StopIteration):  # the last: no JSON value begins there
+            return
 
     def _record(self, prefix: str) -> Record:
         parts: dict[str, bytes | None] = {}

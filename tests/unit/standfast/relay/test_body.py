@@ -135,3 +135,37 @@ def test_an_edited_body_is_refused_or_read_as_a_json_parser_reads_it(at, cut, pu
         wanted = [record["value"] for record in json.loads(text)["records"]]
         for record, value in zip(found, wanted, strict=True):
             assert value == (record[1].decode() if type(value) is str else json.loads(record[1]))
+
+
+def outcome(text):
+    try:
+        return records(text.encode())
+    except UserError as error:
+        return type(error), str(error)
+
+
+def test_a_usual_record_is_read_or_refused_as_any_other(monkeypatch):
+    usual = [
+        '{"key": "é", "value": {"p": [1.50]}, "event_time": 1714521600000}',
+        '{"value":"a\\n","event_time":"2024-05-01T00:00Z"}',
+    ]
+    puts = ["", *'{}[]",:\\ \n01-.', "null", "NaN", "\\ud800", "\\u0041", '"key": "k",', "[" * 5000]
+    edited = [
+        one[:at] + put + one[at + cut :]
+        for one in usual for at in range(len(one) + 1) for cut in (0, 1, 3) for put in puts
+    ]  # fmt: skip
+    edited += ['{"value": null}', '{"value": NaN}', '{"value": 1, "event_time": 1714521600}']
+    edited += [f'{{"key": "é", "value": "{"x" * (body.MAX_RECORD_BYTES - n)}"}}' for n in (1, 2)]
+    edited += [",".join(['{"value": 1}'] * (body.MAX_RECORDS + 1))]
+    texts = [f'{{"records": [{one}, {{"value": 2}}]}}' for one in edited]
+    quick = list(map(outcome, texts))
+    monkeypatch.setattr(body._Reader, "_usual", lambda *_: None)
+    assert [text for text, found in zip(texts, quick, strict=True) if outcome(text) != found] == []
+
+
+def test_of_a_usual_batch_only_the_last_record_is_read_field_by_field(monkeypatch):
+    read, places = body._Reader._record, []
+    monkeypatch.setattr(body._Reader, "_record", lambda *of: places.append(of[1]) or read(*of))
+    batch = [{"key": "k", "value": {}}, {"value": "v", "event_time": 1714521600000}] * 5
+    assert len(records(json.dumps({"records": batch}, indent=1).encode())) == 10
+    assert places == ["records[9]."]
