@@ -131,12 +131,7 @@ class Keys:
     def _run(self, *statements: tuple[str, list[Any]], again: bool = True) -> list[Any]:
         """Run each statement with each of its rows, as one transaction."""
         try:
-            if self._index is None:
-                self._index = sqlite3.connect(self._path, check_same_thread=False)
-                for pragma in PRAGMAS:
-                    self._index.execute(f"PRAGMA {pragma}")
-            with self._index as index:
-                index.execute(TABLE)
+            with self._index or self._connect() as index:
                 for sql, rows in statements:
                     one = len(rows) == 1
                     cursor = index.execute(sql, rows[0]) if one else index.executemany(sql, rows)
@@ -152,6 +147,16 @@ class Keys:
         what = "the idempotency keys are damaged, and moved to %s: an earlier one counts as new"
         log("spool").error(what, aside)
         return self._run(*statements, again=False)
+
+    def _connect(self) -> sqlite3.Connection:
+        index = self._index = sqlite3.connect(self._path, check_same_thread=False)
+        try:
+            for statement in (*(f"PRAGMA {pragma}" for pragma in PRAGMAS), TABLE):
+                index.execute(statement)
+        except BaseException:  # as on a full disk: the next call begins anew
+            self.close()
+            raise
+        return index
 
     def close(self) -> None:
         """Close the index."""
