@@ -7,6 +7,7 @@ import json
 import re
 from collections import Counter
 from itertools import chain
+from json.encoder import encode_basestring
 from typing import TYPE_CHECKING
 
 from standfast.errors import UserError
@@ -32,6 +33,13 @@ def rows(file: BufferedIOBase, name: str, how: Reading) -> Iterator[Row]:
     Raises UserError at once where the header is unclear, will not do, or lacks a wanted column.
     """
     return _Table(file, name, how).rows()
+
+
+def _object_form(columns: list[str]) -> str:
+    """Return a format that makes of a row's quoted cells what `_encode` makes of their dict."""
+    places = {_encode(column): n for n, column in enumerate(columns)}
+    names = {name.replace("{", "{{").replace("}", "}}"): n for name, n in places.items()}
+    return "{{" + ", ".join(f"{name}: {{{n}}}" for name, n in names.items()) + "}}"
 
 
 class _Table:
@@ -89,6 +97,7 @@ class _Table:
     def rows(self) -> Iterator[Row]:
         reader, above, columns = self._reader, self._above, self._columns
         key, time, unix_ms = self._key, self._time, self._how.unix_ms
+        form = _object_form(columns).format
         header = last = above + reader.line_num
         while True:
             first = self._line = last + 1
@@ -99,7 +108,7 @@ class _Table:
                     return
                 text = "".join(cells)
                 if len(cells) == len(columns):
-                    row.value = _encode(dict(zip(columns, cells, strict=True))).encode()
+                    row.value = form(*map(encode_basestring, cells)).encode()
                     if key is not None:
                         row.key = cells[key].encode()
                 if row.value is None or self._unnamed or not text or cells[-1] == columns[-1]:

@@ -66,6 +66,14 @@ def test_a_bad_json_line_is_named(text: bytes, problem: str) -> None:
     assert row.problem is not None and row.problem.startswith(problem)
 
 
+def test_a_csv_row_is_written_as_json_dumps_writes_it() -> None:
+    """A ledger's checksums and a spool's bookmarks are of these bytes."""
+    names, cells = ["{0}", "%s}", "é\\"], ["{1}", "\x01\\", "東 '"]
+    (row,) = csv(f"{','.join(names)}\n{','.join(cells)}\n".encode(), key="{0}")
+    content = dict(zip(names, cells, strict=True))
+    assert row.value == json.dumps(content, ensure_ascii=False).encode()
+
+
 def test_a_key_that_is_no_text_is_json() -> None:
     rows = lines(b'{"k": true}\n{"k": {"a": 1}}\n{"k": 7}\n', "k")
     assert [row.key for row in rows] == [b"true", b'{"a": 1}', b"7"]
