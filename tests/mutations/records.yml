@@ -19,16 +19,51 @@ consumers/standfast/feed/ledger.py:
       becomes: ''
 
 consumers/standfast/feed/feed.py:
-  tests: [standfast/feed/test_feed]
+  tests: [standfast/feed/test_feed, standfast/feed/test_send_many]
   without:
     - why: Nothing counts as acknowledged before the ledger is on the disk.
       text: self._writer.sync()
       becomes: pass
-    - why: Numbers before a jump stay missing until they are acknowledged.
-      text: self._sent.add_range(run[0], run[1] - 1)
+    - why: What was handed over stays missing until it is acknowledged.
+      text: 'self._sent.extend(numbers[done : done + taken])'
       becomes: pass
+    - why: So does what an interrupted call has handed over.
+      text: sum(1 for record in chunk[1:] if record.since)
+      becomes: '0'
+    - why: Records that found no room are offered again.
+      text: done + taken) == len(records)
+      becomes: done + len(chunk)) == len(records)
+    - why: No two records of a call have one number.
+      text: ' == len(set(numbers))'
+      becomes: ''
+    - why: A record that is too large is refused before any of its call is sent.
+      text: headers or record.size > unchecked
+      becomes: headers
     - why: The ledger says from where on records may be there twice.
       text: self._writer.again()
+      becomes: pass
+
+consumers/standfast/feed/chunks.py:
+  tests: [standfast/feed/test_send_many]
+  without:
+    - why: A refused row takes no other of its chunk along.
+      text: self._send(rows[half:])
+      becomes: pass
+    - why: A chunk's bookmark is that of its last row.
+      text: rows[-1].bookmark
+      becomes: rows[0].bookmark
+
+consumers/standfast/feed/command.py:
+  tests: [standfast/feed/test_send_many]
+  without:
+    - why: The last rows of an input are sent.
+      text: chunks.flush()
+      becomes: pass
+    - why: A pipe's row does not wait in memory for the next.
+      text: source.before_wait = chunks.flush
+      becomes: pass
+    - why: Rows that were read and not sent count as unread.
+      text: source.unread = args.generate is None
       becomes: pass
 
 consumers/standfast/collector/collect/positions.py:

@@ -73,8 +73,11 @@ consumers/standfast/feed/owner.py:
       becomes: pass
 
 consumers/standfast/feed/arguments.py:
-  tests: [standfast/feed/test_arguments]
+  tests: [standfast/feed/test_arguments, standfast/feed/test_send_many]
   without:
+    - why: A dict's names are not sent as a key and a value.
+      text: str | bytes | Mapping | Set
+      becomes: str | bytes | Set
     - why: An event time in seconds is not stored as January 1970.
       text: not isinstance(number, KnownMs)
       becomes: 'False'

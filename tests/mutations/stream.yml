@@ -10,7 +10,7 @@ consumers/standfast/feed/sender.py:
         if self._broken:
     - why: Of many records, none counts as taken that found no room.
       text: return taken
-      becomes: continue
+      becomes: return len(records)
     - why: What was under way when the producer broke is sent again.
       text: self._again.update(self._flying)
       becomes: pass

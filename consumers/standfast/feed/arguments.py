@@ -5,7 +5,7 @@ Each function raises ValueError, with the remedy.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -16,6 +16,9 @@ DAY = 86_400_000
 YEAR_1, YEAR_10000 = -719_162 * DAY, 2_932_897 * DAY  # Unix ms
 # As milliseconds, these are 2 January 1970 to March 1973. As seconds, they are any time since.
 SECONDS_FROM, SECONDS_UNTIL = 10**8, 10**11
+
+# Key, value, event time in Unix ms (None: now) and headers, as they are sent.
+Parts = tuple[bytes | None, bytes | None, int | None, Sequence[tuple[str, bytes | None]]]
 
 
 class KnownMs(int):
@@ -78,3 +81,26 @@ def header_pairs(given: Any) -> list[tuple[str, bytes | None]]:
             raise ValueError(f"its header {pair[0]!r:.60} has a NUL in its name: rename it")
         pairs.append((pair[0], content(pair[1], "header")))
     return pairs
+
+
+def parts(given: Any) -> Parts:
+    """Return a record that is given as (key, value), perhaps with event time and headers behind."""
+    if type(given) is not tuple:
+        ordered = isinstance(given, Iterable) and not isinstance(given, str | bytes | Mapping | Set)
+        given = tuple(given) if ordered else ()
+    if (count := len(given)) == 2:
+        key, value = given
+        when = headers = None
+    elif 2 < count <= 4:
+        key, value, when, headers = given if count == 4 else (*given, None)
+    else:
+        raise ValueError("is no tuple of key, value, and perhaps event time and headers: give one")
+    # Most records need no call.
+    if not (when is None or (type(when) is int and SECONDS_UNTIL <= when < YEAR_10000)):
+        when = event_ms(when)
+    return (
+        key if type(key) is bytes else content(key, "key"),
+        value if type(value) is bytes else content(value, "value"),
+        when,
+        header_pairs(headers) if headers else (),
+    )

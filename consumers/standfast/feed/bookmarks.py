@@ -28,7 +28,7 @@ TABLE = "CREATE TABLE IF NOT EXISTS inputs (source TEXT PRIMARY KEY, place TEXT)
 
 
 class Bookmarks:
-    """One run through a source. `current` is the bookmark of the row that was yielded last."""
+    """One run through a source."""
 
     def __init__(
         self, folder: Path, latest: Mapping[str, str], name: str, resume: bool, again: bool
@@ -36,11 +36,10 @@ class Bookmarks:
         """`latest`: the bookmarks of the open spool in `folder`."""
         self._path, self._latest = folder / EARLIER, latest
         self._name, self._resume, self._again = name, resume, again
-        self.current: tuple[str, str] | None = None
         self.skipped = 0  # rows that an earlier run spooled
 
     def unspooled(self, rows: Iterator[Row], stop: Callable[[], object]) -> Iterator[Row]:
-        """Yield the bad rows, and the good ones after the bookmark.
+        """Yield the bad rows, and the good ones after the bookmark, each with its own.
 
         Raises UserError, before any good row, if the source is known and may not or cannot resume.
         """
@@ -60,7 +59,7 @@ class Bookmarks:
                     raise UserError(self._name, f"{what}: add --resume to go on, or {AGAIN}")
             count, check = count + 1, crc32(row.value or b"", check)
             if count > before:
-                self.current = source, f"{count} {check}"
+                row.bookmark = source, f"{count} {check}"
                 yield row
             elif stop():
                 return

@@ -9,6 +9,7 @@ The next run sends them, and so does `standfast spool DIR --drain`.
 
 from __future__ import annotations
 
+import gc
 import json
 import math
 import sys
@@ -19,8 +20,9 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.errors import Failure, StandfastError, UserError
-from standfast.feed import Feed, RecordRefused
+from standfast.feed import Feed
 from standfast.feed.bookmarks import Bookmarks
+from standfast.feed.chunks import ROWS, SPOOLED_ROWS, Chunks
 from standfast.feed.figures import published
 from standfast.feed.progress import Progress
 from standfast.feed.sources import options
@@ -77,6 +79,9 @@ def run(args: argparse.Namespace) -> int:
             raise UserError(f"--{name}", f"must be 0 or more, is {getattr(args, name)}")
     stop = Stop().install()
     with ExitStack() as stack:
+        # By default the collector would walk the records under way again and again, in vain.
+        stack.callback(gc.set_threshold, *gc.get_threshold())
+        gc.set_threshold(200_000)
         source = stack.enter_context(options.opened(args))
         if args.spool is not None and not args.spool.exists():
             with suppress(Failure):  # it starts without brokers, but not with a mistyped topic
@@ -115,12 +120,15 @@ def run(args: argparse.Namespace) -> int:
         progress = Progress(feed, args.progress, args.generate or None)
         bad = BadRows()
         code, backlog, left = 0, feed.sent, None
+        chunks = Chunks(feed, 1 if args.rate else SPOOLED_ROWS if marks else ROWS, bad.add)
+        source.before_wait = chunks.flush
         try:
-            left = _send(feed, rows, args, stop, progress, bad, marks)
+            left = _send(feed, rows, args, stop, progress, chunks)
         except StandfastError as error:  # the feed cannot go on: what is missing is said below
             if error.what != feed.error:
                 print(f"standfast: {error}", file=sys.stderr)
             code = error.exit_code
+            source.unread = args.generate is None  # its last rows may be read, and not sent
         patience = 0 if code else args.drain
         missing = drained(feed, patience, stop, progress) if marks else feed.close()
         progress.close()
@@ -156,33 +164,27 @@ def _send(
     args: argparse.Namespace,
     stop: Stop,
     progress: Progress,
-    bad: BadRows,
-    marks: Bookmarks | None,
+    chunks: Chunks,
 ) -> Row | None:
     """Send each row that is not acknowledged yet, at the rate asked for.
 
     Returns the row before which a signal or --seconds stopped it, or None.
     """
     began, backlog = time.monotonic(), feed.sent
-    for row in rows:
-        if stop or (args.seconds and time.monotonic() - began >= args.seconds):
-            return row
-        try:
-            if row.problem is None and marks:
-                feed.send(row.key, row.value, event_time=row.event_time, bookmark=marks.current)
-            elif row.problem is None:
-                feed.send(row.key, row.value, event_time=row.event_time, sequence=row.sequence)
-        except RecordRefused as refused:
-            row.problem = str(refused)
-        if row.problem is not None:
-            bad.add(row)
-        progress.show()
-        if args.rate:
-            # Against the schedule, not the last record: a pause is made up for.
-            due = began + (feed.sent - backlog) / args.rate
-            while not stop and (left := due - time.monotonic()) > 0.001:
-                time.sleep(min(left, 0.2))
-                progress.show()
+    try:
+        for row in rows:
+            if stop.asked or (args.seconds and time.monotonic() - began >= args.seconds):
+                return row
+            chunks.add(row)
+            progress.show()
+            if args.rate:
+                # Against the schedule, not the last record: a pause is made up for.
+                due = began + (feed.sent - backlog) / args.rate
+                while not stop and (left := due - time.monotonic()) > 0.001:
+                    time.sleep(min(left, 0.2))
+                    progress.show()
+    finally:  # also the rows before a fault of the input
+        chunks.flush()
     return None
 
 

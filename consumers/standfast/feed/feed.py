@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Literal
 
 from standfast import clients
 from standfast.errors import Failure, UserError
-from standfast.feed.arguments import SECONDS_UNTIL, YEAR_10000, content, event_ms, header_pairs
+from standfast.feed.arguments import Parts, parts
 from standfast.feed.expiry import Expiry
 from standfast.feed.ledger import LedgerWriter, lines_of
 from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
@@ -36,13 +36,7 @@ from standfast.feed.pauses import Pauses
 from standfast.feed.pump import Callbacks, Pump
 from standfast.feed.sender import Sender
 from standfast.ranges import Gather, Ranges
-from standfast.records import (
-    EVENT_TIME_HEADER,
-    FEED_HEADER,
-    LARGEST,
-    SEQUENCE_HEADER,
-    check_feed_name,
-)
+from standfast.records import LARGEST, check_feed_name
 from standfast.spool import aside, openings
 from standfast.spool.frames import pack_headers
 from standfast.spool.spool import Receipt, Spool, TooLarge
@@ -57,11 +51,17 @@ if TYPE_CHECKING:
 
     Headers = Sequence[tuple[str, bytes | None]]
     EventTime = float | datetime | str | None
+    Content = bytes | str | None
+    Record = (
+        tuple[Content, Content]
+        | tuple[Content, Content, EventTime]
+        | tuple[Content, Content, EventTime, Headers]
+    )
 
 
 SYNC_SECONDS = 0.1  # acknowledgements are flushed to the ledger in groups of so long …
 SYNC_RECORDS = 5_000  # … or of so many
-PLAIN_BYTES = 900_000  # a smaller record with only the feed's headers needs no check
+CHUNK = 10_000  # records that are handed over at a time; acknowledgements are taken in between
 CLOSED = "is closed: make a new Feed"
 
 
@@ -132,8 +132,6 @@ class Feed:
             self.id = self.ledger.feed
         self._checksums = not (self.ledger and self.ledger.counts_rows)
         self._id = self.id.encode()
-        self._when: int | None = None  # the last event time …
-        self._stamp = b""  # … and its header
         self.done = self.ledger.acknowledged if self.ledger else Ranges()
         self.next_sequence = (self.done.last() or 0) + 1
         self.sent = self.acknowledged = 0
@@ -144,12 +142,12 @@ class Feed:
         self._count_refused(0)
         self.unnoted = Gather()  # acknowledged, but the ledger could not keep it
         self._sent, self._confirmed = Gather(), Gather()
-        self._run = [0, 0]  # first and end of the latest consecutive numbers: not in `_sent` yet
         self._lines: list[str] = []  # acknowledged, and not in the ledger yet
         self._numbers: list[int] = []
         self._noted = False  # whether the ledger has its "# again" line
         self._closing = threading.Event()
         self._closed = False  # as `_closing`, and quicker to read
+        self._draining = False  # `close` waits for the last acknowledgements
         self._closer = threading.Lock()
         self._turns = self._turns_drained = 0  # of the feed's thread; as `close` saw them last
         self._bootstrap = list(bootstrap)
@@ -218,79 +216,36 @@ class Feed:
         one that does not fit now. `bookmark` is a source's name and the record's place in it: see
         `bookmarks`.
         """
-        # All is inline, `Owner.write` too: each call would cost a few percent of the feed's rate.
-        me, writing = get_ident(), self._owner.writing
-        if me in writing or getpid() != self._owner.pid:
-            self._owner.check(waits=True)
-        plain = event_time is None or (
-            type(event_time) is int and SECONDS_UNTIL <= event_time < YEAR_10000
-        )
-        if not plain or headers or type(value) is not bytes or type(key) is not bytes:
-            key, value, when, headers = _checked("the record", key, value, event_time, headers)
-        else:
-            when = event_time  # type: ignore[assignment]
         try:
-            writing.add(me)
-            if (spool := self._spool) is not None:
-                if sequence is not None:
-                    what = "a spool gives the numbers: put your own in a header"
-                    raise UserError("sequence", what)
-                packed = pack_headers(headers) if headers else b""
-                number = spool.append(key, value, when, packed, bookmark)
-                if on_spooled or on_acknowledged:
-                    self._callbacks.unspooled.append((number, on_spooled, on_acknowledged))
-                self.next_sequence = number + 1
-                self.sent += 1
-                if not number & 63:
-                    self._sender.give_way()
-                return number
-            if on_spooled or bookmark:
-                self._needs_spool("on_spooled" if on_spooled else "bookmark")
-            if me == self._own_thread:  # it would wait for room that only it can free
-                what = "a callback may send only through a spool: use another thread"
-                raise UserError("send", what)
-            with self._sending:
-                number = self.next_sequence if sequence is None else sequence
-                if type(number) is not int or not 0 <= number <= LARGEST:
-                    number = _sequence(number)
-                if self._closed:
-                    raise Failure("feed", CLOSED)
-                when = time.time_ns() // 1_000_000 if when is None else when
-                if when != self._when:
-                    self._when, self._stamp = when, b"%d" % when
-                own = {
-                    FEED_HEADER: self._id,
-                    SEQUENCE_HEADER: b"%d" % number,
-                    EVENT_TIME_HEADER: self._stamp,
-                }
-                record = Outgoing(number, key, value, [*headers, *own.items()] if headers else own)
-                check = bool(headers) or record.size > PLAIN_BYTES
-                # First: a signal handler may raise when the record is on its way already.
-                before, self.next_sequence = self.next_sequence, number + 1
-                try:
-                    if check or on_acknowledged or self.error or not self._sender.send(record):
-                        self._produce(record, check, on_acknowledged)
-                except Unsendable as why:
-                    self.next_sequence = before
-                    raise RecordRefused(f"record {number}", str(why)) from why
-                run = self._run
-                if number != run[1] or not self.sent:
-                    self.pauses.sent()
-                    self._sent.add_range(run[0], run[1] - 1)
-                    run = self._run = [number, number]
-                run[1] = number + 1
-                self.sent += 1
-                if self._closed:  # meanwhile, so `close` may not have counted this record
-                    raise Failure("feed", f"was closed while record {number} was being sent")
-                return number
-        except TooLarge as why:
-            raise _unfit("the record", why) from why
-        finally:
-            writing.discard(me)
+            record = parts((key, value, event_time, headers))
+        except ValueError as why:
+            raise RecordRefused("the record", str(why)) from None
+        numbers = None if sequence is None else (_sequence(sequence),)
+        write = self._append if self._spool else self._produce
+        return self._owner.write(write, [record], numbers, on_spooled, on_acknowledged, bookmark)[0]
 
-    def _handed_over(self) -> Ranges:
-        first, end = self._run  # before `_sent`, to which another thread may move it
-        return self._sent.ranges() | Ranges([(first, end - 1)] if first < end else ())
+    def send_many(
+        self,
+        records: Iterable[Record],
+        *,
+        sequences: Iterable[int] | None = None,
+        on_spooled: Callback | None = None,
+        on_acknowledged: Callback | None = None,
+        bookmark: tuple[str, str] | None = None,
+    ) -> Sequence[int]:
+        """As `send` for each (key, value[, event time[, headers]]), but faster. Returns their
+        numbers, which are consecutive unless `sequences` gives them. `bookmark` is the last one's.
+
+        It reads and checks all records first, so after RecordRefused none is sent. A spool takes
+        all or none. Without one, a Failure may leave the first records on their way: `sent` counts
+        them, and `next_sequence` is the number of the first that was not taken.
+        """
+        checked = _checked(records)
+        numbers = None if sequences is None else _sequences(sequences, len(checked))
+        if not checked:
+            return range(0)
+        write = self._append if self._spool else self._produce
+        return self._owner.write(write, checked, numbers, on_spooled, on_acknowledged, bookmark)
 
     def send_batch(
         self,
@@ -303,26 +258,116 @@ class Feed:
         records it raises KeyReused. If all of the first call's records are damaged or set aside,
         they are spooled again; if only some are, it raises KeyReused. Else raises as `send` does.
         """
-        spool = self._needs_spool("send_batch")
-        checked = (_checked(f"record {n} of the batch", *one) for n, one in enumerate(records))
-        entries = [(k, v, when, pack_headers(h) if h else b"") for k, v, when, h in checked]
-        if not entries:
+        self._needs_spool("send_batch")
+        if not (checked := _checked(records)):
             raise UserError("send_batch", "needs at least one record")
         if idempotency_key is not None and not (
             isinstance(idempotency_key, str) and idempotency_key
         ):
             what = f"must be text that is not empty, or None; is {idempotency_key!r:.60}"
             raise UserError("idempotency_key", what)
-        self._sender.give_way()
-        try:
-            receipt = self._owner.write(lambda: spool.append_batch(entries, idempotency_key))
-        except TooLarge as why:
-            raise _unfit("the batch", why) from why
-        if not receipt.repeated:
-            self.next_sequence = receipt.last + 1
-            self.sent += len(entries)
+        receipt = self._owner.write(self._spooled, checked, idempotency_key, None)
         self.wait_spooled(receipt.last)
         return receipt
+
+    def _append(
+        self,
+        records: list[Parts],
+        numbers: Sequence[int] | None,
+        on_spooled: Callback | None,
+        on_acknowledged: Callback | None,
+        bookmark: tuple[str, str] | None,
+    ) -> Sequence[int]:
+        """Send through the spool."""
+        if numbers is not None:
+            raise UserError("sequence", "a spool gives the numbers: put your own in a header")
+        first, last, _ = self._spooled(records, None, bookmark)
+        numbers = range(first, last + 1)
+        if on_spooled or on_acknowledged:
+            self._callbacks.unspooled.extend([(n, on_spooled, on_acknowledged) for n in numbers])
+        return numbers
+
+    def _spooled(
+        self, records: list[Parts], idempotency_key: str | None, bookmark: tuple[str, str] | None
+    ) -> Receipt:
+        assert self._spool is not None
+        entries = [(k, v, when, pack_headers(h) if h else b"") for k, v, when, h in records]
+        count = len(entries)
+        if count > 1 or not self.sent & 63:
+            self._sender.give_way()
+        try:
+            receipt = self._spool.append(entries, idempotency_key, bookmark)
+        except TooLarge as why:
+            what = f"{why}: send less, or give the spool more bytes"
+            raise RecordRefused("the batch" if count > 1 else "the record", what) from why
+        if not receipt.repeated:
+            self.next_sequence = receipt.last + 1
+            self.sent += count
+        return receipt
+
+    def _produce(
+        self,
+        given: list[Parts],
+        numbers: Sequence[int] | None,
+        on_spooled: Callback | None,
+        on_acknowledged: Callback | None,
+        bookmark: tuple[str, str] | None,
+    ) -> Sequence[int]:
+        """Send without a spool."""
+        if on_spooled or bookmark:
+            self._needs_spool("on_spooled" if on_spooled else "bookmark")
+        if get_ident() == self._own_thread:  # it would wait for room that only it can free
+            raise UserError("send", "a callback may send only through a spool: use another thread")
+        with self._sending:
+            if numbers is None:
+                numbers = range(self.next_sequence, self.next_sequence + len(given))
+                _sequence(numbers[-1])
+            if self._closed:
+                raise Failure("feed", CLOSED)
+            records, unchecked = [], self._sender.unchecked
+            feed, now = self._id, b"%d" % (time.time_ns() // 1_000_000)
+            for number, (key, value, when, headers) in zip(numbers, given):  # noqa: B905 - slow
+                stamp = now if when is None else b"%d" % when
+                records.append(record := Outgoing(number, key, value, headers, None, feed, stamp))
+                if headers or record.size > unchecked:
+                    try:
+                        self._sender.check(record)
+                    except Unsendable as why:
+                        raise RecordRefused(f"record {number}", str(why)) from why
+            # First: a signal handler may raise when records are on their way already.
+            self.next_sequence = numbers[-1] + 1
+            if on_acknowledged:
+                self._callbacks.unacknowledged.update(dict.fromkeys(numbers, on_acknowledged))
+            self._hand_over(records, numbers)
+            if self._closed:  # meanwhile, so `close` may not have counted these records
+                raise Failure("feed", f"was closed while record {numbers[-1]} was being sent")
+            return numbers
+
+    def _hand_over(self, records: list[Outgoing], numbers: Sequence[int]) -> None:
+        """Give the records to the sender, waiting for room, and count them. Raises Failure."""
+        if not self.sent:
+            self.pauses.sent()
+        done = 0
+        while not self.error:
+            chunk, taken = records[done : done + CHUNK], 0
+            try:
+                taken = self._sender.send_many(chunk)
+            except BaseException:  # of a signal handler; the last one that it began is in doubt
+                taken = sum(1 for record in chunk[1:] if record.since)
+                raise
+            finally:
+                self.sent += taken
+                self._sent.extend(numbers[done : done + taken])
+            if (done := done + taken) == len(records):
+                return
+            if taken < len(chunk):
+                if self._stop() or self._ended:
+                    break
+                self._closing.wait(0.005)  # the cluster sets the pace
+        self.next_sequence = numbers[done]
+        for number in numbers[done:]:
+            self._callbacks.unacknowledged.pop(number, None)
+        raise Failure("feed", self.error or f"stopped before record {numbers[done]} was sent")
 
     def wait_spooled(self, n: int | None = None, timeout: float | None = None) -> bool:
         """Wait until the records up to number `n` (default: all so far) are on this disk.
@@ -362,7 +407,7 @@ class Feed:
         return not self.missing() & upto if n is None else n not in self.missing()
 
     def _given(self, n: int | None) -> int:
-        last = self._spool.last if self._spool else self._handed_over().last() or 0
+        last = self._spool.last if self._spool else self._sent.ranges().last() or 0
         if n is not None and n > max(last, self.next_sequence - 1):
             raise UserError(f"record {n}", f"has not been sent: the last number is {last}")
         return last if n is None else n
@@ -391,24 +436,6 @@ class Feed:
         self._owner.check()
         return self._spool.lost - self._lost_before if self._spool else self._refused.ranges()
 
-    def _produce(self, record: Outgoing, check: bool, on_acknowledged: Callback | None) -> None:
-        """Hand over a record, waiting for room. Raises Unsendable and Failure."""
-        if on_acknowledged:
-            self._callbacks.unacknowledged[record.tag] = on_acknowledged
-        try:
-            while not self.error:
-                if check:
-                    self._sender.check(record)
-                if self._sender.send(record):
-                    return
-                if self._stop() or self._ended:
-                    raise Failure("feed", f"stopped before record {record.tag} was sent")
-                self._closing.wait(0.005)  # the cluster sets the pace
-            raise Failure("feed", self.error)
-        except BaseException:
-            self._callbacks.unacknowledged.pop(record.tag, None)
-            raise
-
     def outstanding(self) -> int:
         """How many records were handed over and have no answer yet."""
         self._owner.check()
@@ -421,7 +448,7 @@ class Feed:
         self._owner.check()
         if self._spool:
             return self._spool.state().waiting | self.lost()
-        return self._handed_over() - self._confirmed.ranges()
+        return self._sent.ranges() - self._confirmed.ranges()
 
     def close(self, drain: float | None = None) -> Ranges:
         """Wait at most `drain` seconds; return what is not acknowledged, or not in the ledger.
@@ -437,6 +464,7 @@ class Feed:
         return self._close(deadline)
 
     def _close(self, deadline: float) -> Ranges:
+        self._draining = True
         if spool := self._spool:
             with suppress(Failure):  # it has stopped or is closed: `error` tells
                 self.wait_spooled()
@@ -449,6 +477,8 @@ class Feed:
             time.sleep(0.01)
         self._closed = True
         self._closing.set()
+        if spool:
+            spool.synced.set()  # wakes the feed's thread
         self._thread.join()
         with self._closer:
             self._sender.close()
@@ -520,10 +550,11 @@ class Feed:
             while True:
                 closing = self._closing.is_set()
                 self._expiry.warn()
-                if batch := self._sender.serve(0 if closing else 0.05):
+                if batch := self._sender.serve(0 if closing else 0.005 if self._draining else 0.05):
                     self._delivered(batch)
                 now = time.monotonic()
                 enough = now - synced >= SYNC_SECONDS or len(self._numbers) >= SYNC_RECORDS
+                enough = enough or (self._draining and not self._sender.flying)
                 try:
                     if self._sender.due and not closing and not self.error:
                         self._send_again()
@@ -579,23 +610,26 @@ class Feed:
             raise Failure("feed", f"{self.error}; {what}" if self.error else what)
 
 
-def _checked(
-    place: str, key: object, value: object, event_time: object, headers: object
-) -> tuple[bytes | None, bytes | None, int | None, Headers]:
-    """Return a record's parts as they are sent. Raises RecordRefused."""
-    try:
-        when = None if event_time is None else event_ms(event_time)
-        pairs = header_pairs(headers) if headers else ()
-        return content(key, "key"), content(value, "value"), when, pairs
-    except ValueError as why:
-        raise RecordRefused(place, str(why)) from None
+def _checked(records: Iterable[object]) -> list[Parts]:
+    """Return the records as they are sent. Raises RecordRefused."""
+    checked = []
+    for record in records:
+        try:
+            checked.append(parts(record))
+        except ValueError as why:
+            raise RecordRefused(f"record {len(checked)} of the batch", str(why)) from None
+    return checked
+
+
+def _sequences(given: Iterable[int], count: int) -> list[int]:
+    numbers = [n if type(n) is int and 0 <= n <= LARGEST else _sequence(n) for n in given]
+    if not count == len(numbers) == len(set(numbers)):
+        what = f"has {len(numbers)} numbers, {len(set(numbers))} of them distinct"
+        raise UserError("sequences", f"{what}: give each of the {count} records its own")
+    return numbers
 
 
 def _sequence(given: object) -> int:
-    if isinstance(given, Integral) and 0 <= int(given) <= LARGEST:
+    if isinstance(given, (int, Integral)) and 0 <= int(given) <= LARGEST:
         return int(given)
     raise UserError("sequence", f"must be a whole number from 0 to 2**63 - 1, is {given!r:.60}")
-
-
-def _unfit(what: str, why: TooLarge) -> RecordRefused:
-    return RecordRefused(what, f"{why}: send less, or give the spool more bytes")

@@ -45,7 +45,6 @@ class Holdback:
 
     def add(self, ticket: int, record: Outgoing) -> None:
         """Let a record wait behind the others of its partition."""
-        record.held_at = record.held_at or time.monotonic()
         self._waiting.setdefault(self._partition(record), deque()).append((ticket, record))
         self.count, self.size, self.all_pass = self.count + 1, self.size + record.size, False
 

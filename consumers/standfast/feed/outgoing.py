@@ -3,40 +3,72 @@
 from __future__ import annotations
 
 import time
-from math import floor
 from typing import TYPE_CHECKING, Any
 
+from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
+
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
+
+    from confluent_kafka import KafkaError, Message
+
+    Pairs = Sequence[tuple[str, str | bytes | None]]
 
 TICKS_PER_MS = 10  # latencies are whole ticks, so that a batch has few distinct ones
+TICK_NS = 1_000_000 // TICKS_PER_MS
 FRAME_BYTES = 68  # of a batch that holds one empty record
 
 
 class Outgoing:
-    """A record. `tag` is the caller's own; `options` are further arguments of `produce`."""
+    """A record. `tag` is the caller's own; `options` are further arguments of `produce`.
 
-    __slots__ = ("headers", "held_at", "key", "options", "size", "tag", "ticket", "value")
+    It is its own delivery callback, and the feed's headers are made only when they are read: with
+    100,000 records under way, a second object for each costs more than any other bookkeeping.
+    """
+
+    __slots__ = (
+        "feed", "headers", "key", "options", "report", "since", "size", "stamp", "tag", "ticket",
+        "value",
+    )  # fmt: skip
+    ticket: int  # its place in the Sender's order, once the library has it
+    report: Callable[[Outgoing, KafkaError | None, Message], None]  # the Sender's, from then on
 
     def __init__(
         self,
         tag: Any,
         key: bytes | None,
         value: bytes | None,
-        headers: Sequence[tuple[str, str | bytes | None]] | dict[str, bytes],
+        headers: Pairs,
         options: Mapping[str, Any] | None = None,
+        feed: bytes = b"",
+        stamp: bytes = b"",
     ) -> None:
-        """`headers` are cheaper as a dict: one object, which the garbage collector skips."""
+        """A feed's record has the id of its `feed`, its number as `tag`, and its event time as
+        `stamp`. These go behind its `headers`.
+        """
         self.tag, self.key, self.value = tag, key, value
         self.headers, self.options = headers, options
+        self.feed, self.stamp = feed, stamp
         self.size = len(key or b"") + len(value or b"")  # less than it takes in a plain batch
-        self.held_at = 0.0  # time.monotonic() when it first had to wait outside the library
-        self.ticket = 0  # its place in the Sender's order, once the library has it
+        self.since = 0  # when the Sender took it, in ticks of the monotonic clock
+
+    def __call__(self, error: KafkaError | None, message: Message) -> None:
+        """Take the library's delivery report."""
+        self.report(self, error, message)
+
+    def all_headers(self) -> Pairs | dict[str, bytes]:
+        """Return the headers for `produce`, which reads a dict faster than pairs."""
+        if not self.feed:
+            return self.headers
+        number = b"%d" % self.tag
+        own = {FEED_HEADER: self.feed, SEQUENCE_HEADER: number, EVENT_TIME_HEADER: self.stamp}
+        return [*self.headers, *own.items()] if self.headers else own
 
     @property
-    def pairs(self) -> Sequence[tuple[str, str | bytes | None]]:
-        """The headers as (name, value)."""
-        return list(self.headers.items()) if isinstance(self.headers, dict) else self.headers
+    def pairs(self) -> Pairs:
+        """All headers as (name, value)."""
+        headers = self.all_headers()
+        return list(headers.items()) if isinstance(headers, dict) else headers
 
     @property
     def batch_size(self) -> int:
@@ -49,20 +81,17 @@ class Acknowledged:
     """Records that the brokers acknowledged together, as columns of equal length."""
 
     def __init__(self, reports: list[Any]) -> None:
-        """`reports` is flat: each record, then its partition, offset and latency (s) or None."""
-        self.records: list[Outgoing] = reports[0::4]
-        self.partitions: list[int] = reports[1::4]
-        self.offsets: list[int] = reports[2::4]
+        """`reports` is flat: each record, then its partition and its offset."""
+        self.records: list[Outgoing] = reports[0::3]
+        self.partitions: list[int] = reports[1::3]
+        self.offsets: list[int] = reports[2::3]
         # For a retry that it had already, the broker gives no offset.
         if None in self.offsets or min(self.offsets) < 0:
-            self.offsets = [-1 if at is None or at < 0 else at for at in reports[2::4]]
+            self.offsets = [-1 if at is None or at < 0 else at for at in reports[2::3]]
         self.at = time.time_ns() // 1_000_000  # Unix ms
         self.tags = [record.tag for record in self.records]
-        now, ticks = time.monotonic(), 1000.0 * TICKS_PER_MS
-        self.latencies = [  # in ticks
-            floor((now - record.held_at if record.held_at else latency or 0.0) * ticks + 0.5)
-            for record, latency in zip(self.records, reports[3::4], strict=True)
-        ]
+        now = time.monotonic_ns() // TICK_NS
+        self.latencies = [now - record.since for record in self.records]  # in ticks
 
 
 class Unsendable(Exception):

@@ -12,7 +12,7 @@ import threading
 import time
 from concurrent.futures import Future
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, TypeVarTuple
 from weakref import WeakKeyDictionary
 
 from standfast.errors import Failure, UserError
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
 T = TypeVar("T")
+Given = TypeVarTuple("Given")
 
 STALL_SECONDS = 3.0  # without progress, after which a close in a signal handler raises
 RELAY = "post the records to `standfast relay`"
@@ -79,13 +80,13 @@ class Owner:
             what = "was called by a signal handler in the middle of another call"
             raise UserError("feed", f"{what}: set a flag there, and call it afterwards")
 
-    def write(self, call: Callable[[], T]) -> T:
-        """Return `call()`, which takes the feed's locks. Raises as `check` does."""
+    def write(self, call: Callable[[*Given], T], *given: *Given) -> T:
+        """Return `call(*given)`, which takes the feed's locks. Raises as `check` does."""
         self.check(waits=True)
         me = get_ident()
         try:
             self.writing.add(me)
-            return call()
+            return call(*given)
         finally:
             self.writing.discard(me)
 

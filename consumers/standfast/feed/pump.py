@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from standfast import clients
 from standfast.feed.outgoing import Outgoing
-from standfast.records import EVENT_TIME_HEADER, FEED_HEADER, SEQUENCE_HEADER
 from standfast.spool.frames import unpack_headers
 
 if TYPE_CHECKING:
@@ -21,6 +20,7 @@ if TYPE_CHECKING:
     Callback = Callable[[int], object]
 
 BUSY_SECONDS, IDLE_SECONDS = 0.005, 0.05  # one turn's wait, with and without records under way
+BURST = 10_000  # records of a backlog are read, then sent: larger batches spare the brokers
 
 
 class Callbacks:
@@ -68,7 +68,9 @@ class Pump:
         if sender.due:
             sender.resend()
         spool.synced.clear()
-        records = self._offered or self._read()
+        records = self._offered
+        while len(records) < BURST and (more := self._read()):
+            records += more
         taken = sender.send_many(records) if records else 0
         self._offered = records[taken:]
         if taken and spool.unread:
@@ -89,7 +91,6 @@ class Pump:
         for _, number, _, when, key, value, packed, _ in frames:
             if when != stamped:
                 stamped, stamp = when, b"%d" % when
-            own = {FEED_HEADER: feed, SEQUENCE_HEADER: b"%d" % number, EVENT_TIME_HEADER: stamp}
-            carried = [*unpack_headers(packed), *own.items()] if packed else own
-            records.append(Outgoing(number, key, value, carried))
+            headers = unpack_headers(packed) if packed else ()
+            records.append(Outgoing(number, key, value, headers, None, feed, stamp))
         return records

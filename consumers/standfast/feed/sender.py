@@ -15,15 +15,14 @@ import sys
 import threading
 import time
 from collections import deque
-from types import MethodType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from standfast import clients
 from standfast.errors import UserError
 from standfast.feed import stale_leaders
 from standfast.feed.cut_off import CutOff
 from standfast.feed.holdback import ANY, Holdback
-from standfast.feed.outgoing import Acknowledged, Outgoing, Unsendable
+from standfast.feed.outgoing import TICK_NS, Acknowledged, Outgoing, Unsendable
 from standfast.feed.owner import keep_in_children
 from standfast.feed.stale_leaders import StaleLeaders
 from standfast.records import LARGEST_RECORD
@@ -40,6 +39,7 @@ SETTLE_SECONDS = 10.0  # how long a stopped producer may take to answer for what
 ASK_SECONDS = 2.0  # for the brokers to tell the topic's limit
 STALE_SECONDS = 10.0  # a limit that is older is read again before it refuses a record
 GIVE_WAY_SECONDS = 0.05  # the longest that a sending thread waits for `serve`
+OWN_BYTES = 2_000  # more than a batch's frame and the feed's headers take
 # librdkafka's defaults
 BATCH_BYTES, RECORD_BYTES, QUEUE_KBYTES, QUEUE_RECORDS = 1_000_000, 1_000_000, 1_048_576, 100_000
 
@@ -92,6 +92,7 @@ class Sender:
         self._settings = {"message.max.bytes": str(min(LARGEST_RECORD, queue)), **settings}
         self._largest = _number(self._settings, "message.max.bytes", 0)
         self._sure = _number(settings, "message.max.bytes", RECORD_BYTES)  # see `check`
+        self.unchecked = min(self._sure, self._largest) - OWN_BYTES  # see `check`
         self._room = _number(settings, "queue.buffering.max.messages", QUEUE_RECORDS), queue
         if settings.get("enable.idempotence") == "true":
             self._settings["enable.gapless.guarantee"] = "true"
@@ -128,11 +129,12 @@ class Sender:
     def check(self, record: Outgoing) -> None:
         """Raise Unsendable for a record over the settings' message.max.bytes (by default
         librdkafka's), unless the topic is known to take it. May wait for the topic's limit.
+        A record without `headers` whose size is at most `unchecked` passes.
         """
         size = record.batch_size
+        self._check_largest(size)
         if size <= self._sure:
             return
-        self._check_largest(size)
         with self._lock:
             self._start_survey()
             survey = self._surveying
@@ -151,24 +153,36 @@ class Sender:
 
     def send(self, record: Outgoing) -> bool:
         """Hand over a record. Returns False if it cannot be taken yet. Raises Unsendable."""
-        if self._reports:
-            self.give_way()
-        with self._lock:
-            return self._take(record)
+        self._check_largest(record.size)
+        return bool(self.send_many((record,)))
 
     def send_many(self, records: Sequence[Outgoing]) -> int:
-        """As `send`, in order. Returns how many were taken: offer the others again later. A record
-        that can never be sent counts as taken, and `refused` is called for it by this thread.
+        """Hand over records in order, and return how many were taken: offer the others again later.
+        One that can never be sent counts as taken, and ends in `refused`.
         """
-        self.give_way()
+        if self._reports:
+            self.give_way()
+        held, tickets, taken = self._held, self._tickets, 0
+        now = time.monotonic_ns() // TICK_NS
         with self._lock:
-            for taken, record in enumerate(records):
+            for record in records:
+                # Records to be sent again go first, or later records would overtake them.
+                if self._again or self._broken:
+                    break
+                if held.count and self._full():
+                    break
+                record.since = now
                 try:
-                    if not self._take(record):
-                        return taken
-                except Unsendable as why:
-                    self._refused(record, why)
-        return len(records)
+                    passes = (held.all_pass or held.passes(record)) and record.size <= self._fits
+                    if passes and not self._hand_over(next(tickets), record):
+                        break
+                except Unsendable:  # `_offer` refuses it, in the thread that serves
+                    passes = False
+                if not passes:
+                    held.add(next(tickets), record)
+                    self._start_survey()
+                taken += 1
+        return taken
 
     def give_way(self) -> None:
         """Wait while `serve` is in the middle of a batch of acknowledgements.
@@ -180,22 +194,9 @@ class Sender:
             with self._served:
                 self._served.wait_for(lambda: not self._reports, GIVE_WAY_SECONDS)
 
-    def _take(self, record: Outgoing) -> bool:
-        # Records to be sent again go first, or later records would overtake them.
-        if self._again or self._broken:
-            return False
-        held = self._held
-        if held.count and self._full():
-            return False
-        if (held.all_pass or held.passes(record)) and record.size <= self._fits:
-            return self._hand_over(next(self._tickets), record)
-        self._check_largest(record.size)
-        held.add(next(self._tickets), record)
-        self._start_survey()
-        return True
-
     def enqueue(self, record: Outgoing) -> None:
         """Leave a record to `resend`, behind all others. For a caller that cannot wait for room."""
+        record.since = time.monotonic_ns() // TICK_NS
         self._again[next(self._tickets)] = record
 
     @property
@@ -352,17 +353,18 @@ class Sender:
 
     def _hand_over(self, ticket: int, record: Outgoing) -> bool:
         # Noted first: the other thread may have its acknowledgement before produce() returns.
-        record.ticket, self._flying[ticket] = ticket, record
-        report = MethodType(self._on_delivery, record)  # as functools.partial, but one object
-        produce = self._producer.produce
+        record.ticket, record.report, self._flying[ticket] = ticket, self._on_delivery, record
+        headers: Any = record.all_headers()
         try:
             if record.options:
-                produce(
-                    self.topic, record.value, record.key, on_delivery=report,
-                    headers=record.headers, **record.options,  # type: ignore[arg-type]
+                self._producer.produce(
+                    self.topic, record.value, record.key, on_delivery=record, headers=headers,
+                    **record.options,
                 )  # fmt: skip
             else:  # by position: the library looks up each keyword that it knows, by a new string
-                produce(self.topic, record.value, record.key, ANY, report, None, 0, record.headers)  # type: ignore[arg-type]
+                self._producer.produce(
+                    self.topic, record.value, record.key, ANY, record, None, 0, headers
+                )
         except BaseException as error:  # noqa: BLE001 _not_taken raises what it does not know
             self._flying.pop(ticket, None)  # after a signal handler's exception it may be answered
             self._not_taken(error)
@@ -387,7 +389,7 @@ class Sender:
     def _delivered(self, record: Outgoing, error: KafkaError | None, message: Message) -> None:
         ticket = record.ticket
         if error is None:
-            self._reports += record, message.partition(), message.offset(), message.latency()
+            self._reports += record, message.partition(), message.offset()
             if self._acknowledged:
                 self._acknowledged(record, message)
         else:

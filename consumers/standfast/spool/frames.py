@@ -26,6 +26,7 @@ SEGMENT = re.compile(r"(\d{20})\.spool")
 
 # kind, number, arrival, event time, key, value, packed headers, the offset of the frame's end
 Frame = tuple[int, int, int, int, bytes | None, bytes | None, bytes, int]
+Entry = tuple[bytes | None, bytes | None, int | None, bytes]  # key, value, event time, headers
 Position = tuple[int, int]  # a segment's first number, and an offset in it
 
 
@@ -59,6 +60,18 @@ def body(
     keys, values = -1 if key is None else len(key), -1 if value is None else len(value)
     fields = FIELDS.pack(MAGIC, kind, number, arrival, event_time, keys, values, len(headers))
     return b"".join((fields, key or b"", value or b"", headers))
+
+
+def records(number: int, arrival: int, entries: Sequence[Entry]) -> list[bytes]:
+    """Return the `body` of each entry, numbered from `number`; written out, for speed."""
+    bodies, pack = [], FIELDS.pack
+    for key, value, when, headers in entries:
+        keys, values = -1 if key is None else len(key), -1 if value is None else len(value)
+        stamp = arrival if when is None else when
+        fields = pack(MAGIC, RECORD, number, arrival, stamp, keys, values, len(headers))
+        bodies.append(b"".join((fields, key or b"", value or b"", headers)))
+        number += 1
+    return bodies
 
 
 def checksummed(salt: int, bodies: list[bytes]) -> bytes:

@@ -26,7 +26,6 @@ from standfast.errors import Failure, UserError
 from standfast.ranges import Ranges
 from standfast.records import LARGEST_RECORD
 from standfast.spool import aside, checkpoint, frames, keys, openings, recovery, state
-from standfast.spool.frames import MAGIC, RECORD
 from standfast.spool.reader import Reader
 from standfast.spool.writer import (
     BOOKMARK_BYTES,
@@ -46,9 +45,7 @@ DEFAULT_BYTES, LEAST_BYTES = 2**30, 2**16
 GROUP_SECONDS = 0.005  # a record that nobody waits for is synced after so long
 RELEASE_SECONDS = 0.02  # between checkpoints that records wait for; more on a slow disk
 ROUTINE_SECONDS = 0.25  # between other checkpoints
-FRAME_BYTES, FIELDS = frames.HEAD.size, frames.FIELDS.pack
-
-Entry = tuple[bytes | None, bytes | None, int | None, bytes]  # key, value, event time, headers
+FRAME_BYTES = frames.HEAD.size
 
 
 class TooLarge(Exception):
@@ -145,43 +142,18 @@ class Spool:
 
     def append(
         self,
-        key: bytes | None,
-        value: bytes | None,
-        event_time: int | None,
-        headers: bytes = b"",
+        entries: Sequence[frames.Entry],
+        idempotency_key: str | None = None,
         bookmark: tuple[str, str] | None = None,
-    ) -> int:
-        """Take a record, and return its number. `bookmark`, a source and a place in it, reaches the
-        disk if and only if the record does. Raises SpoolFull, TooLarge, and Failure once stopped.
+    ) -> Receipt:
+        """Take all records or none, in one group. `bookmark`, a source and a place in it, reaches
+        the disk if and only if they do. Raises SpoolFull, TooLarge, KeyReused, and Failure once
+        stopped.
         """
-        # Once for each record, so `frames.body` is written out.
         writer, now = self._writer, time_ns() // 1_000_000
-        when = now if event_time is None else event_time
-        k, v = -1 if key is None else len(key), -1 if value is None else len(value)
-        content = (key or b"") + (value or b"") + headers
-        size = FRAME_BYTES + len(content)
-        needed = size
-        if bookmark:
-            source, place = _encoded(*bookmark)
-            needed += BOOKMARK_ROOM
-        with writer.lock:
-            while needed > writer.room:
-                self._make_room(needed)
-            number, pending = writer.next, writer.pending
-            frame = FIELDS(MAGIC, RECORD, number, now, when, k, v, len(headers)) + content
-            if not pending:
-                writer.unsynced.set()
-            if bookmark:
-                size = size if source in writer.bookmarks else needed
-                writer.bookmarks[source] = place
-            writer.room, writer.next = writer.room - size, number + 1
-            pending.append(frame)
-            return number
-
-    def append_batch(self, entries: Sequence[Entry], idempotency_key: str | None) -> Receipt:
-        """Take all records or none, in one group. Raises as `append` does, and KeyReused."""
-        writer, now = self._writer, time_ns() // 1_000_000
-        size = sum(FRAME_BYTES + len(k or b"") + len(v or b"") + len(h) for k, v, _, h in entries)
+        size = FRAME_BYTES * len(entries)
+        for key, value, _, headers in entries:
+            size += len(key or b"") + len(value or b"") + len(headers)
         name = digest = b""
         if idempotency_key is not None:
             name = _digest([idempotency_key.encode(errors="surrogatepass")])
@@ -190,31 +162,38 @@ class Spool:
                 for key, value, when, headers in entries
             )
             size += FRAME_BYTES + len(name) + keys.VALUE.size
+        if bookmark:
+            source, place = _encoded(*bookmark)
+            size += BOOKMARK_ROOM
         with writer.lock:
-            while not (known := self._known(idempotency_key, name, digest)) and size > writer.room:
+            while True:
+                if name and (known := self._known(idempotency_key, name, digest)):
+                    return Receipt(known.first, known.last, True)
+                if size <= writer.room:
+                    break
                 self._make_room(size)
-            if known:
-                return Receipt(known.first, known.last, True)
             first, last = writer.next, writer.next + len(entries) - 1
-            group = [
-                frames.body(RECORD, n, now, now if when is None else when, k, v, h)
-                for n, (k, v, when, h) in enumerate(entries, first)
-            ]
+            group = frames.records(first, now, entries)
             if name:
                 value = keys.VALUE.pack(first, digest)
                 group.append(frames.body(frames.KEY, last, now, 0, name, value))
+            if not writer.pending:
+                writer.unsynced.set()
+            # No call until the records are added: a signal handler may raise after each.
+            if bookmark:
+                size -= BOOKMARK_ROOM if source in writer.bookmarks else 0
+                writer.bookmarks[source] = place
             writer.pending += group
             writer.room, writer.next = writer.room - size, last + 1
-            if name:  # only now: a signal handler may raise after any call
+            if name:
                 self._keys.add(name, keys.Batch(first, last, digest, now))
-            writer.unsynced.set()
-            return Receipt(first, last, False)
+        return Receipt(first, last, False)
 
     def _known(self, key: str | None, name: bytes, digest: bytes) -> keys.Batch | None:
         """Return the batch that this one repeats, unless all of that is lost. Raises KeyReused."""
         self._writer.check()
         try:
-            known = self._keys.find(name) if name else None
+            known = self._keys.find(name)
         except (sqlite3.Error, OSError) as error:
             what = f"its idempotency keys cannot be read: {error}"
             raise Failure(str(self.folder), what) from error

@@ -86,8 +86,7 @@ class Topic:
 
 
 def backlog(feed: Feed, count: int) -> None:
-    for number in range(count):
-        feed.send(b"%d" % (number % 7), bytes(1000))
+    feed.send_many((b"%d" % (number % 7), bytes(1000)) for number in range(count))
 
 
 def test_batches_fit_a_limit_that_can_be_read(secured: Cluster, tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from io import BufferedIOBase
 from itertools import filterfalse
 from operator import attrgetter
 from typing import TYPE_CHECKING
@@ -47,6 +48,7 @@ class Source:
     """An open source. `name` is for messages, `label` is what a ledger calls it.
 
     `unread`: it is a file or a pipe, and its rows were not taken to their end.
+    `before_wait` is called before each read from a pipe, which may wait for its writer.
     """
 
     name: str
@@ -54,6 +56,7 @@ class Source:
     _rows: Iterator[Row]
     unread: bool = False
     _pipe: bool = False
+    before_wait: Callable[[], None] = lambda: None
 
     def rows(self, ledger: Ledger | None, stop: Callable[[], object]) -> Iterator[Row]:
         """Return the rows that `ledger` lacks. Raises UserError if it is another source's."""
@@ -64,6 +67,17 @@ class Source:
     def _all(self, stop: Callable[[], object]) -> Iterator[Row]:
         yield from self._rows
         self.unread = self._pipe and bool(stop())  # Ctrl-C ends the pipe's writer too
+
+
+class _Pipe(BufferedIOBase):
+    """Calls a source's `before_wait`."""
+
+    def __init__(self, file: BufferedIOBase, source: Source) -> None:
+        self._file, self._source = file, source
+
+    def read1(self, size: int = -1) -> bytes:
+        self._source.before_wait()
+        return self._file.read1(size)
 
 
 @contextmanager
@@ -86,7 +100,9 @@ def opened(args: argparse.Namespace) -> Iterator[Source]:
             how = replace(how, header_line=line, delimiter=delimiter, documents=False)
     with open_file(path) as file:
         read = from_csv.rows if args.csv else from_json.rows
-        yield Source(path, label, read(file, path, how), unread=True, _pipe=not file.seekable())
+        source = Source(path, label, iter(()), unread=True, _pipe=not file.seekable())
+        source._rows = read(_Pipe(file, source) if source._pipe else file, path, how)
+        yield source
 
 
 def _reading(args: argparse.Namespace) -> Reading:

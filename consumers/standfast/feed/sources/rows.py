@@ -74,6 +74,7 @@ class Row:
     skipped: bool = False
     untidied: bytes | None = None
     rounded_key: bytes | None = None
+    bookmark: tuple[str, str] | None = None  # for a spool
 
 
 # A row's key and value as this release sends them, and as ever earlier ones did.

@@ -1,18 +1,28 @@
 """What is made of a batch of acknowledgements: ledger lines, latencies and ranges."""
 
 import random
+import time
+from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
+from standfast.feed import outgoing
 from standfast.feed.ledger import LedgerWriter, acknowledgements, checksum, lines_of
-from standfast.feed.outgoing import Acknowledged, Outgoing
+from standfast.feed.outgoing import TICKS_PER_MS, Acknowledged, Outgoing
 from standfast.feed.pauses import Pauses
 from standfast.ranges import Gather, Ranges
 
 
 def batch(*reports):
     """Of (number, key, value, partition, offset, latency in seconds)."""
-    return Acknowledged([field for r in reports for field in (Outgoing(*r[:3], []), *r[3:])])
+    flat = []
+    for *parts, partition, offset, latency in reports:
+        record = Outgoing(*parts, [])
+        record.since = -round(latency * 1000 * TICKS_PER_MS)
+        flat += record, partition, offset
+    with patch.object(outgoing, "time", SimpleNamespace(monotonic_ns=int, time_ns=time.time_ns)):
+        return Acknowledged(flat)
 
 
 @pytest.mark.parametrize("checksums", [True, False])

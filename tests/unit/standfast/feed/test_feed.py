@@ -123,6 +123,16 @@ def test_nothing_is_acknowledged_before_the_ledger_is_on_disk(
     assert f.close() == Ranges()
 
 
+def test_a_close_does_not_wait_for_the_ledgers_next_flush(
+    broker: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("standfast.feed.feed.SYNC_SECONDS", 600)
+    f = feed(broker, tmp_path, drain=600)
+    f.send(b"k", b"v")
+    threading.Thread(target=f.close, daemon=True).start()
+    until(lambda: f.acknowledged, "the ledger is flushed")
+
+
 def test_what_a_full_disk_could_not_keep_is_told_from_what_was_not_acknowledged(
     broker: Kafka, tmp_path: Path, full_disk: None, capsys: pytest.CaptureFixture[str]
 ) -> None:

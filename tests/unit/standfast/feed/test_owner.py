@@ -38,6 +38,7 @@ def call(line):
         return "standfast relay" in str(error)
 
 calls = '''send(None,b"child") send_batch([(None,b"child",None,())]) wait_spooled() close() check()
+send_many([(None,b"child")])
 wait_acknowledged() missing() outstanding() lost() bookmarks() spool_state()'''.split()
 with multiprocessing.get_context("fork").Pool(2) as pool:
     assert pool.map(call, [f"feed.{one}" for one in calls]) == [True] * len(calls)
@@ -179,7 +180,7 @@ def test_otherwise_it_raises_and_the_feed_closes_afterwards(
     place = (spooling._spool._writer, "check") if during == "append" else (os, "fdatasync")
     interrupt(monkeypatch, *place, spooling.close)
     with pytest.raises(Failure, match="set a flag"):
-        spooling.send_batch([(None, b"two", None, ())])
+        spooling.send_batch([(None, b"two", None, ())], "key")
     until(lambda: not read_state(tmp_path).in_use, "the feed is closed")
     assert read_state(tmp_path).acknowledged == read_state(tmp_path).spooled
     assert broker.log("trades")[0].value() == b"one"
@@ -194,14 +195,14 @@ def test_a_send_in_the_middle_of_another_raises(spooling, monkeypatch):
 def test_a_send_that_a_close_interrupted_does_not_return_a_number(broker, monkeypatch):
     feed = Feed([broker.bootstrap], "trades")
     monkeypatch.setattr(owner, "STALL_SECONDS", 20)
-    interrupt(monkeypatch, feed._sender, "send", lambda: feed.close(0))
+    interrupt(monkeypatch, feed._sender, "send_many", lambda: feed.close(0))
     with pytest.raises(Failure, match="closed while record 1"):
         feed.send(None, b"v")
 
 
 def test_an_interrupted_sends_number_is_not_given_again(broker, monkeypatch):
     with Feed([broker.bootstrap], "trades") as feed:
-        interrupt(monkeypatch, feed._sender, "send", sys.exit)
+        interrupt(monkeypatch, feed._sender, "send_many", sys.exit)
         with pytest.raises(SystemExit):
             feed.send(None, b"on its way")
         assert feed.wait_acknowledged(feed.send(None, b"the last words"), 20)

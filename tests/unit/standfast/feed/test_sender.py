@@ -139,8 +139,8 @@ def test_many_records_are_taken_up_to_a_full_queue_and_acknowledged_in_batches()
     settings = {**IDEMPOTENT, "queue.buffering.max.messages": "3", "message.max.bytes": "1000"}
     it = Sender(settings, [kafka.bootstrap], "trades", None, lambda r, _: refused.append(r.tag))
     left = [Outgoing(n, b"%d" % n, bytes(2000 if n == 1 else 1), {"h": b"v"}) for n in range(9)]
-    assert (it.send_many(left), refused) == (4, [1])
-    del left[:4]
+    assert (it.send_many(left), refused) == (3, [])
+    del left[:3]
 
     def turn() -> bool:
         del left[: it.send_many(left)]
@@ -148,6 +148,7 @@ def test_many_records_are_taken_up_to_a_full_queue_and_acknowledged_in_batches()
         return sum(len(batch.tags) for batch in batches) == 8
 
     until(turn, "all are acknowledged")
+    assert refused == [1]
     told = [pair for batch in batches for pair in zip(batch.offsets, batch.tags, strict=True)]
     assert told == list(enumerate([0, *range(2, 9)]))
     assert told == [(m.offset(), int(m.key())) for m in kafka.log("trades")]
@@ -158,7 +159,7 @@ def test_a_sending_thread_gives_way_while_a_batch_is_reported_but_not_for_ever(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     it = Sender(IDEMPOTENT, ["127.0.0.1:1"], "trades", None, print)
-    it._reports += Outgoing(0, None, None, []), 0, 0, 0.0
+    it._reports += Outgoing(0, None, None, []), 0, 0
     it.give_way()  # nobody serves
     monkeypatch.setattr(sender, "GIVE_WAY_SECONDS", 600.0)
     sending = threading.Thread(target=it.send, args=[Outgoing(1, None, b"", [])], daemon=True)

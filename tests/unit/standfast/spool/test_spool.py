@@ -47,7 +47,7 @@ def value(number):
 def fill(spool, *groups):
     for size in groups:
         for _ in range(size):
-            spool.append(b"key", value(spool.last + 1), None)
+            one(spool, b"key", value(spool.last + 1), None)
         spool.sync(spool.last)
     return spool
 
@@ -71,6 +71,10 @@ def drain(spool):
     spool.acknowledge(numbers := taken(spool))
     spool.maintain(now=True)
     return numbers
+
+
+def one(spool, key, value, event_time, bookmark=None):
+    return spool.append([(key, value, event_time, b"")], bookmark=bookmark).last
 
 
 def batch(first, count):
@@ -139,7 +143,7 @@ def test_a_power_cut_at_any_sync_keeps_what_was_spooled_and_whole_batches(
 
         patch.setattr(os, "fdatasync", sync)
         for size in sizes:
-            last = spool.append_batch(batch(ends[-1] + 1, size), None).last
+            last = spool.append(batch(ends[-1] + 1, size)).last
             spool.sync(last)
             ends.append(last)
             acknowledged |= {n for n in taken(spool) if n < 40 or n % 2}
@@ -180,7 +184,7 @@ def harmed(stored, to, name, at, how):
     sent, state = drain(spool), spool.state()
     assert before.feed == spool.feed == stored.feed and before.spooled == Ranges([(1, 90)])
     assert sent == sorted(set(sent)) and state.damaged == before.spooled - Ranges.of(sent)
-    assert spool.append(None, b"new", None) > 90
+    assert one(spool, None, b"new", None) > 90
     lost = Ranges.of(
         n
         for n in upto(90)
@@ -213,22 +217,22 @@ def test_damage_before_any_checkpoint_is_no_torn_end_and_its_segment_is_kept(tmp
 
 def test_a_torn_end_is_cut_off_with_its_key_and_bookmark_and_kept(tmp_path):
     spool = opened(tmp_path)
-    spool.sync(spool.append(None, value(1), None, bookmark=("file", "1")))
-    spool.append(None, value(2), None, bookmark=("file", "2"))
-    spool.sync(spool.append_batch(batch(3, 2), "key").last)
+    spool.sync(one(spool, None, value(1), None, bookmark=("file", "1")))
+    one(spool, None, value(2), None, bookmark=("file", "2"))
+    spool.sync(spool.append(batch(3, 2), "key").last)
     kill(spool)
     [path] = segments(tmp_path)
     unsynced = path.read_bytes()[: spool._writer.durable.end[1] - frames.HEAD.size]
     path.write_bytes(unsynced.replace(b"value 3.", bytes(8)))
     spool = opened(tmp_path)
     assert (taken(spool), spool.bookmarks) == ([1], {"file": "1"})
-    assert spool.append_batch(batch(2, 2), "key") == (2, 3, False)
+    assert spool.append(batch(2, 2), "key") == (2, 3, False)
     assert [value(4) in torn.read_bytes() for torn in tmp_path.glob("damaged/*.torn")] == [True]
 
 
 def test_frames_inside_a_damaged_value_are_not_taken_for_records(tmp_path):
     other, spool = fill(opened(tmp_path / "other"), 5), fill(opened(tmp_path / "spool"), 1)
-    spool.append(b"outer", segments(other.folder)[0].read_bytes(), None)
+    one(spool, b"outer", segments(other.folder)[0].read_bytes(), None)
     fill(spool, 3).close()
     path = segments(spool.folder)[0]
     path.write_bytes(path.read_bytes().replace(b"outer", b"other"))
@@ -267,7 +271,7 @@ def test_a_spool_that_nothing_names_is_refused_and_left_alone(tmp_path):
 
 def test_nothing_is_handed_out_before_its_sync_and_its_checkpoint(tmp_path, monkeypatch):
     spool = opened(tmp_path)
-    spool.append(None, value(1), None)
+    one(spool, None, value(1), None)
     assert taken(spool) == []
     spool.sync(1)
     with monkeypatch.context() as patch:
@@ -351,7 +355,7 @@ def test_a_failed_sync_is_not_tried_again_and_a_restart_rewrites_its_group(tmp_p
 def test_no_group_is_written_after_a_failed_one(tmp_path, monkeypatch):
     def fail(_):
         monkeypatch.undo()
-        spool.append(None, value(3), None)
+        one(spool, None, value(3), None)
         raise ENOSPC
 
     spool = fill(opened(tmp_path), 1)
@@ -364,9 +368,9 @@ def test_no_group_is_written_after_a_failed_one(tmp_path, monkeypatch):
 def test_a_group_keeps_the_bookmark_of_each_source(tmp_path):
     spool, places = opened(tmp_path), {"a": "2", "caf\udce9": "1", "": ""}
     for bookmark in [("a", "1"), *places.items()]:
-        spool.append(None, b"v", None, bookmark=bookmark)
+        one(spool, None, b"v", None, bookmark=bookmark)
     with pytest.raises(UserError, match="200 bytes"):
-        spool.append(None, b"v", None, bookmark=("a", "3" * 201))
+        one(spool, None, b"v", None, bookmark=("a", "3" * 201))
     spool.sync(spool.last), kill(spool)
     assert spool.bookmarks == opened(tmp_path).bookmarks == places
 
@@ -385,19 +389,19 @@ def test_a_nearly_full_disk_is_used_up_to_a_margin(tmp_path, monkeypatch):
 
 def test_a_segment_stays_while_its_keys_cannot_be_indexed(tmp_path, monkeypatch):
     spool = opened(tmp_path)
-    spool.sync(spool.append_batch(batch(1, 1), "k").last)
+    spool.sync(spool.append(batch(1, 1), "k").last)
     monkeypatch.setattr(spool._keys, "index", raises(ENOSPC))
     drain(spool), spool.close()
-    assert opened(tmp_path).append_batch(batch(1, 1), "k").repeated
+    assert opened(tmp_path).append(batch(1, 1), "k").repeated
 
 
 def test_a_retry_waits_for_the_first_sync_and_later_records_share_one(tmp_path, monkeypatch):
     spool, began, go, syncs = fill(opened(tmp_path), 1), threading.Event(), threading.Event(), []
     monkeypatch.setattr(os, "fdatasync", lambda _: syncs.append((began.set(), go.wait(20))))
-    first = threading.Thread(target=spool.sync, args=[spool.append_batch(batch(2, 1), "k").last])
+    first = threading.Thread(target=spool.sync, args=[spool.append(batch(2, 1), "k").last])
     first.start(), began.wait(20)
-    assert spool.append_batch(batch(2, 1), "k") == (2, 2, True) and not spool.sync(2, 0.01)
-    later = [spool.append(None, b"v", None) for _ in range(3)]
+    assert spool.append(batch(2, 1), "k") == (2, 2, True) and not spool.sync(2, 0.01)
+    later = [one(spool, None, b"v", None) for _ in range(3)]
     go.set(), first.join()
     assert all(map(spool.sync, later)) and len(syncs) == 2
 
@@ -406,20 +410,20 @@ def test_keys_outlive_a_kill_and_their_segment_up_to_their_bound(tmp_path, monke
     monkeypatch.setattr(keys, "KEPT_KEYS", 2)
     spool = opened(tmp_path)
     for number in upto(3):
-        spool.sync(spool.append_batch(batch(number, 1), f"k{number}").last)
+        spool.sync(spool.append(batch(number, 1), f"k{number}").last)
     for _ in range(2):
         taken(spool), kill(spool)
         spool = opened(tmp_path)
-        assert spool.append_batch(batch(1, 1), "k1") == (1, 1, True)
+        assert spool.append(batch(1, 1), "k1") == (1, 1, True)
     drain(spool), kill(spool)
     spool = opened(tmp_path)
     assert segments(tmp_path) == []
-    assert spool.append_batch(batch(2, 1), "k2") == (2, 2, True)
-    assert spool.append_batch(batch(1, 1), "k1") == (4, 4, False)
+    assert spool.append(batch(2, 1), "k2") == (2, 2, True)
+    assert spool.append(batch(1, 1), "k1") == (4, 4, False)
     later = spools.time_ns() + (keys.KEPT_SECONDS + 1) * 10**9
     monkeypatch.setattr(spools, "time_ns", lambda: later)
     monkeypatch.setattr(keys.time, "time", lambda: later / 10**9)
-    spool.append_batch(batch(5, 1), "k5"), spool.close()
+    spool.append(batch(5, 1), "k5"), spool.close()
     with sqlite3.connect(tmp_path / "keys.sqlite") as index:
         assert index.execute("SELECT first FROM keys").fetchall() == [(5,)]
 
@@ -427,7 +431,7 @@ def test_keys_outlive_a_kill_and_their_segment_up_to_their_bound(tmp_path, monke
 def test_a_damaged_index_of_keys_is_moved_aside(tmp_path):
     spool = opened(tmp_path)
     (tmp_path / "keys.sqlite").write_bytes(b"rubble" * 1000)
-    assert spool.append_batch(batch(1, 1), "k") == (1, 1, False)
+    assert spool.append(batch(1, 1), "k") == (1, 1, False)
     assert len(list(tmp_path.glob("damaged/keys.*"))) == 1
 
 
@@ -481,9 +485,9 @@ def test_keys_that_are_newer_than_a_copy_stand_for_nothing(tmp_path):
     fill(opened(tmp_path / "spool"), 1).close()
     copy = shutil.copytree(tmp_path / "spool", tmp_path / "copy")
     with closing(opened(tmp_path / "spool")) as spool:
-        spool.append_batch(batch(2, 1), "k")
+        spool.append(batch(2, 1), "k")
     shutil.copy(spool.folder / keys.INDEX, copy)
-    assert opened(copy).append_batch(batch(2, 1), "k") == (2, 2, False)
+    assert opened(copy).append(batch(2, 1), "k") == (2, 2, False)
 
 
 @pytest.mark.parametrize("harm", ["none", "state files", "first lines"])
@@ -511,17 +515,17 @@ def test_a_key_spools_a_lost_batch_again_and_refuses_one_that_is_partly_lost(tmp
     spool = opened(tmp_path)
     batches = {"damaged": batch(1, 2), "partly": batch(3, 3), "refused": batch(6, 1)}
     for key, entries in batches.items():
-        spool.sync(spool.append_batch(entries, key).last)
+        spool.sync(spool.append(entries, key).last)
     [path] = segments(tmp_path)
     for number in (1, 2, 4):
         path.write_bytes(path.read_bytes().replace(value(number), value(0)))
     assert taken(spool) == [3, 5, 6]
     spool.refuse(6, "{}"), spool.maintain()
     for repeated in (False, True, True):
-        assert spool.append_batch(batches["damaged"], "damaged") == (7, 8, repeated)
-        assert spool.append_batch(batches["refused"], "refused") == (9, 9, repeated)
+        assert spool.append(batches["damaged"], "damaged") == (7, 8, repeated)
+        assert spool.append(batches["refused"], "refused") == (9, 9, repeated)
         with pytest.raises(keys.KeyReused, match=r"records 1 \(counted from 0; sequences 4\)"):
-            spool.append_batch(batches["partly"], "partly")
+            spool.append(batches["partly"], "partly")
         if repeated:
             spool.sync(9), kill(spool)
             spool = opened(tmp_path)
@@ -531,7 +535,7 @@ def keyed(spool, count):
     """Spool and acknowledge so many batches, each with a key."""
     for _ in range(count):
         number = spool.last + 1
-        spool.sync(spool.append_batch(batch(number, 1), f"k{number}").last)
+        spool.sync(spool.append(batch(number, 1), f"k{number}").last)
         if number % 50 == 0:
             drain(spool)
     return spool
@@ -554,7 +558,7 @@ def test_the_keys_never_fill_a_small_spool(tmp_path, monkeypatch, small):
         monkeypatch.setattr(os, "fstatvfs", disk)
         monkeypatch.setattr(writer, "SEGMENT_BYTES", 8192)
     spool = keyed(opened(tmp_path, 2**30 if small == "disk" else 65536), 1500)
-    assert spool.append_batch(batch(1400, 1), "k1400").repeated
+    assert spool.append(batch(1400, 1), "k1400").repeated
     with pytest.raises(SpoolFull):
         fill(spool, 300)
     files = [*segments(tmp_path), tmp_path / keys.INDEX]
@@ -577,4 +581,4 @@ def test_an_index_beyond_its_share_shrinks_to_the_latest_keys(tmp_path, monkeypa
         monkeypatch.setattr(keys.Keys, "_run", run)
     opened(tmp_path, 65536).close()
     assert keys.index_bytes(tmp_path) <= 65536 // keys.SHARE
-    assert opened(tmp_path).append_batch(batch(1400, 1), "k1400").repeated
+    assert opened(tmp_path).append(batch(1400, 1), "k1400").repeated

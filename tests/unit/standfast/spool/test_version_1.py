@@ -77,14 +77,14 @@ def test_its_state_records_key_and_bookmark_are_read(tmp_path):
             (4, AT, b"", b"keyed", []),
         ]
         assert spool.bookmarks == {"source": "3 99"}
-        assert spool.append_batch(KEYED, "order-17") == (4, 4, True)
-        assert spool.append(None, b"next", None) == 5
+        assert spool.append(KEYED, "order-17") == (4, 4, True)
+        assert spool.append([(None, b"next", None, b"")]).last == 5
 
 
 def test_its_index_of_keys_is_read(tmp_path):
     with closing(Spool(tmp_path, "trades", "feed")) as spool:
-        spool.append_batch(KEYED * 4, None)
+        spool.append(KEYED * 4, None)
     with closing(sqlite3.connect(tmp_path / "keys.sqlite")) as index:
         index.executescript(INDEX)
     with closing(Spool(tmp_path, "trades", "feed")) as spool:
-        assert spool.append_batch(KEYED, "order-17") == (4, 4, True)
+        assert spool.append(KEYED, "order-17") == (4, 4, True)
