@@ -5,10 +5,13 @@ Each returns records a second, from the first record to the last acknowledgement
 
 from __future__ import annotations
 
+import json
+import os
 import re
 import secrets
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -27,6 +30,7 @@ SUMMARY = re.compile(
 )
 KEYS = [b"%04d" % number for number in range(1000)]
 UNTIMED = 100  # records that open the connection to each partition's leader first
+MANY = 10_000  # records in a call of send_many
 
 
 class PerfTest:
@@ -82,15 +86,13 @@ class PerfTest:
 
 def feed(
     to: Brokers, topic: str, records: int, size: int, settings: Mapping[str, str],
-    spool: bool = False,
+    spool: bool = False, many: bool = True,
 ) -> Figures:  # fmt: skip
     """Send by the feed, with a ledger or a spool; each record has a key and the feed's headers on
-    top of its `size`. `settings` are laid over the feed's own. Returns RATE and CPU, or
-    raises Failure.
+    top of its `size`. `settings` are laid over the feed's own. `many`: by send_many, not by send.
+    Returns RATE and CPU, or raises Failure.
     """
-    folder, value = to.servers.folder / "feed-files", _value(size)
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir()
+    folder, value = _new_folder(to), _value(size)
     given = {**clients.default_settings("producer"), **settings}
     began, first = time.monotonic(), min(UNTIMED, records - 1)
     with Feed(
@@ -102,11 +104,45 @@ def feed(
             sender.send(key, value)
         sender.wait_acknowledged(timeout=LONG)
         began, cpu = time.monotonic(), time.process_time()
-        for number in range(first, records):
-            sender.send(KEYS[number % 1000], value)
+        if many:
+            for start in range(first, records, MANY):
+                numbers = range(start, min(start + MANY, records))
+                sender.send_many([(KEYS[number % 1000], value) for number in numbers])
+        else:
+            for number in range(first, records):
+                sender.send(KEYS[number % 1000], value)
     if sender.acknowledged != records:
         raise Ended(f"{topic}: the brokers took {sender.acknowledged} of {records} records")
     return _figures(records - first, began, cpu)
+
+
+def command(to: Brokers, topic: str, records: int, size: int, kind: str) -> Figures:
+    """Send a file by `standfast feed`, with a ledger. `kind` is "csv" or "json"; a row has four
+    fields, and `size` bytes as JSON. Returns RATE and CPU, less those of a run that only starts,
+    connects and sends UNTIMED rows. Raises SubprocessError.
+    """
+    row = {"id": "KEY!", "price": "12.50", "quantity": "300", "note": ""}
+    row["note"] = _value(size).decode()[: size - len(json.dumps(row))]
+    head, line = ("", json.dumps(row))
+    if kind == "csv":
+        head, line = ",".join(row) + "\n", ",".join(row.values())
+    lines = [line.replace("KEY!", key.decode()) + "\n" for key in KEYS]
+
+    def run(rows: int) -> tuple[float, float]:
+        folder = _new_folder(to)
+        with (folder / "rows").open("w") as file:
+            file.writelines([head, *(lines[number % 1000] for number in range(rows))])
+            file.flush()
+            os.fsync(file.fileno())
+        words = [sys.executable, "-m", "standfast", "feed", "--topic", topic, "--key", "id"]
+        words += ["--bootstrap", ",".join(to.as_application()), f"--{kind}", f"{folder}/rows"]
+        words += ["--ledger", f"{folder}/ledger"]
+        began, cpu = time.monotonic(), sum(os.times()[2:4])
+        subprocess.run(words, check=True, capture_output=True, timeout=LONG)
+        return time.monotonic() - began, sum(os.times()[2:4]) - cpu
+
+    start, whole = run(UNTIMED), run(UNTIMED + records)
+    return {RATE: records / (whole[0] - start[0]), CPU: 1e6 * (whole[1] - start[1]) / records}
 
 
 def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
@@ -136,6 +172,13 @@ def library(to: Brokers, topic: str, records: int, size: int) -> Figures:
 def _figures(records: int, began: float, cpu: float) -> Figures:
     seconds, used = time.monotonic() - began, time.process_time() - cpu
     return {RATE: records / seconds, CPU: 1e6 * used / records}
+
+
+def _new_folder(to: Brokers) -> Path:
+    folder = to.servers.folder / "feed-files"
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    return folder
 
 
 def _value(size: int) -> bytes:

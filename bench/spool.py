@@ -34,7 +34,7 @@ from standfastctl.drills.wait import LONG, Ended, wait_until
 
 TOPIC, SIZE, BATCH, WAITS = "six", 100, 100, 1000  # bytes a value; records a request; waits a turn
 CONTESTS = ("feed", "wait", "relay", "backlog")
-LIBRARY, LEDGER = "floor: its library alone", "the feed with a ledger"
+LIBRARY = "floor: its library alone"
 DISK = "floor: append and fdatasync"
 FIVE = {"max.in.flight.requests.per.connection": "5"}
 SLOWEST = 2_000  # records/s: a backlog that moves more slowly has missed its deadline
@@ -47,7 +47,7 @@ def main() -> int:
     parser.add_argument("--records", type=contest.count, default=150_000, help="of a feed's turn")
     parser.add_argument("--backlog", type=contest.count, default=10_000_000)
     args = parser.parse_args()
-    room = (args.backlog * ("backlog" in args.only) + 12 * args.rounds * args.records) // 10**6
+    room = (args.backlog * ("backlog" in args.only) + 24 * args.rounds * args.records) // 10**6
     with (
         scratch(gigabytes=2 + room) as folder,
         brokers(folder, 0, {TOPIC: (6, {})}) as cluster,
@@ -57,7 +57,7 @@ def main() -> int:
         up, down = cluster.as_application(), [f"127.0.0.1:{closed.getsockname()[1]}"]
         hold = partial(contest.hold, rounds=args.rounds, before=partial(settle, folder))
         # Java compiles what ran some thousand times: that takes many requests, so small ones.
-        senders.feed(cluster, TOPIC, args.records, SIZE, {"batch.size": "2048"})
+        senders.feed(cluster, TOPIC, args.records, SIZE, {"batch.size": "2048"}, many=False)
         if "feed" in args.only:
             loads = {"small": (args.records, SIZE), "large": (args.records // 4 + 1, 1000)}
             for name, load in loads.items():
@@ -87,18 +87,19 @@ def main() -> int:
 
 def _feeds(hold: Callable[..., Rounds], to: Brokers, records: int, size: int) -> Rounds:
     feed = partial(senders.feed, to, TOPIC, records, size)
-    found = hold(
+    command = partial(senders.command, to, TOPIC, records, size)
+    return hold(
         {
-            LEDGER: partial(feed, {}),
+            "send_many with a ledger": partial(feed, {}),
             "the same, 5 in flight": partial(feed, FIVE),
-            "the feed with a spool": partial(feed, {}, spool=True),
+            "send_many with a spool": partial(feed, {}, spool=True),
+            "send with a ledger": partial(feed, {}, many=False),
+            "send with a spool": partial(feed, {}, spool=True, many=False),
+            "a JSON file with a ledger": partial(command, "json"),
+            "a CSV file with a ledger": partial(command, "csv"),
             LIBRARY: partial(senders.library, to, TOPIC, records, size),
         }
     )
-    for figures in found.values():
-        pairs = zip(figures[RATE], found[LEDGER][RATE], strict=True)
-        figures["ratio to a ledger"] = [round(own / its, 3) for own, its in pairs]
-    return found
 
 
 def _timed(step: Callable[[], object]) -> Figures:
