@@ -21,40 +21,53 @@ consumers/standfast/common/servers/leaders.py:
       text: 'raise Failure("kafka", f"{what}; {REMEDY}")'
       becomes: pass
 
-consumers/standfast/common/servers/topic_log.py:
-  tests: [standfast/common/servers/test_topic_log, standfast/collector/audit/test_audit, standfast/collector/audit/test_missed]
+consumers/standfast/common/servers/stretches.py:
+  tests: [standfast/common/servers/test_stretches]
   without:
     - why: A log that could not be read is never good.
-      text: 'self.complaint = f"offset {offset}: {error.str()}"'
+      text: 'self.complaints[failed] = f"offset {offset}: {error.str()}"'
       becomes: pass
     - why: Silence while the log is read is never good.
-      text: 'self.complaint = f"nothing was heard of it for {SILENCE:.0f} s"'
+      text: self.complaints[place] = f"nothing was heard of it for {self.silence:.0f} s"
       becomes: pass
+    - why: A new leader's early end is not the partition's.
+      text: if offset >= end
+      becomes: if offset >= end or error
     - why: Where not everything was read, a refill says so.
-      text: raise Failure(f"{self.topic}/{self.number}", self.complaint)
+      text: raise Failure(f"{topic}/{number}", complaint)
       becomes: return
 
 consumers/standfast/collector/audit/audit.py:
   tests: [standfast/collector/audit/test_audit, standfast/collector/audit/test_missed]
   without:
     - why: What the group has not stored yet is late, not missing.
-      text: max(0, committed[n])) for n in numbers}
-      becomes: ends[n]) for n in numbers}
+      text: max(0, committed[p])) for p in places}
+      becomes: ends[p]) for p in places}
     - why: An audit since some time begins before it, since the log's times go back and forth.
       text: since - MARGIN
       becomes: since + MARGIN
+    - why: An open transaction keeps records from all readers, and is told.
+      text: if stable != end or stable >= high
+      becomes: if True
+
+consumers/standfast/collector/audit/compare.py:
+  tests: [standfast/collector/audit/test_audit, standfast/collector/audit/test_missed, standfast/collector/audit/test_many]
+  without:
+    - why: A partition that was not read to its end is never good.
+      text: log.complaints.get(place, "")
+      becomes: '""'
+    - why: What the log gained after the sink's snapshot explains no row of it.
+      text: (spans[place].end, high[place])
+      becomes: (spans[place].end, offsets_at(consumer, odd, LATEST)[place])
     - why: What only the sink has is told, where retention does not explain it.
-      text: stray = Ranges() if topic.compacted else part.stray - rightly
-      becomes: stray = Ranges()
+      text: Ranges() if topic.compacted else part.stray - rightly
+      becomes: Ranges()
     - why: A record with another content than in the log is told.
       text: same = bytes(row[1]) == digest()
       becomes: same = True
     - why: A row beside a changed one counts only with the log's content.
       text: if (r.offset, r.sha256) in held
       becomes: if held
-    - why: An open transaction keeps records from all readers, and is told.
-      text: if stable != end or stable >= high
-      becomes: if True
 
 consumers/standfast/collector/audit/together.py:
   tests: [standfast/collector/audit/test_audit]
@@ -85,14 +98,14 @@ consumers/standfast/collector/audit/refill.py:
       text: if not self._sink.takes(batch[0])
       becomes: if False
     - why: Exactly the missing records are brought, not what lies between them.
-      text: if r.offset in offsets
+      text: if r.offset in offsets[r.place]
       becomes: if True
     - why: A second record at an offset gets a key of its own, or it stays out of `events`.
       text: beside(record) for record in written.conflicts
       becomes: record for record in written.conflicts
     - why: What the log has no more is told.
-      text: return offsets - there
-      becomes: return Ranges()
+      text: offsets - there[place]
+      becomes: Ranges()
     - why: A log that could not be read to its end is an error, not a hole.
       text: log.whole()
       becomes: pass
@@ -101,11 +114,14 @@ consumers/standfast/collector/audit/revive.py:
   tests: [standfast/collector/audit/test_missed, standfast/collector/audit/test_audit]
   without:
     - why: Dead letters of a topic that was made anew are not looked for in the new one.
-      text: there = ids.get(name) == its_id
-      becomes: there = name in ids
+      text: if ids.get(place[1]) == place[0]
+      becomes: if place[1] in ids
     - why: What the log has deleted comes from the dead-letter topic.
-      text: deleted[place] = left
-      becomes: pass
+      text: deleted |= from_log(consumer, into, there)
+      becomes: from_log(consumer, into, there)
+    - why: So do the dead letters of a topic that was made anew.
+      text: if place not in there}
+      becomes: if False}
     - why: A dead letter without its value is not stored as if it were whole.
       text: letters(config, topic, least=1)
       becomes: letters(config, topic)

@@ -60,7 +60,7 @@ def config(kafka, books, tmp_path, monkeypatch):
 
 
 def audited(config):
-    rows = list(audit.audited(load(config), "trades", None, None))
+    rows = audit.audited(load(config), ["trades"], None, None)
     return together([{"host": "i", "partitions": rows}], {}).partitions[0]
 
 

@@ -200,7 +200,7 @@ def test_the_audit_shows_a_skipped_record_and_a_refill_brings_it(cluster, tmp_pa
     assert json.loads(saved.read_text())["value"] == "odd"
 
     def audited():
-        rows = list(audit.audited(load(tmp_path / "collector.toml"), "trades", None, None))
+        rows = audit.audited(load(tmp_path / "collector.toml"), ["trades"], None, None)
         return together([{"host": "kafka1", "partitions": rows}], {}).partitions[0]
 
     found = audited()

@@ -32,8 +32,8 @@ def broker() -> Kafka:
 def kafka(broker: Kafka, monkeypatch: pytest.MonkeyPatch) -> Iterator[Kafka]:
     """The broker inside knows no topic's id, nor its settings."""
     for module in (audit, refill, revive):
-        monkeypatch.setattr(module, "topic_id", lambda bootstrap, topic: "id")
-    monkeypatch.setattr(audit, "_compacted", lambda config, topic: False)
+        monkeypatch.setattr(module, "topic_ids", lambda _, topics: dict.fromkeys(topics, "id"))
+    monkeypatch.setattr(audit, "_compacted", lambda config, topics: set())
     yield broker
 
 

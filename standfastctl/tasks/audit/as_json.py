@@ -30,6 +30,7 @@ def as_object(found: Found) -> dict[str, Any]:
     names = ("missing", "waiting", "changed", "stray", "gone", "dead", "cut", "several")
     ledger = {"feed": found.ledger, "acknowledged": found.acknowledged,
               "missing": found.unlogged.pairs()}  # fmt: skip
+    stored = {name: times(found.cluster, audit) for name, audit in found.audits.items()}
     return {
         "cluster": found.cluster.name,
         "good": found.code == 0,
@@ -45,7 +46,7 @@ def as_object(found: Found) -> dict[str, Any]:
                         "records": len(p.log),
                         "complaint": p.complaint,
                         **{what: getattr(p, what).pairs() for what in names},
-                        "times": times(found.cluster, p),
+                        "times": stored[name][p.topic, p.number],
                         "reasons": {kind: len(of) for kind, of in p.reasons.items()},
                         "open": asdict(p.open) if p.open else None,
                     }

@@ -18,7 +18,8 @@ from rich.console import Console
 from rich.progress import Progress
 from rich.text import Text
 
-from standfast.collector.audit.audit import MARGIN, TRANSACTION, Topic, opened
+from standfast.collector.audit.audit import MARGIN, TRANSACTION, opened
+from standfast.collector.audit.compare import Topic
 from standfast.collector.audit.together import Opened
 from standfast.common.servers.topic_log import ANSWER, SILENCE, following
 from standfast.errors import UserError

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from itertools import islice
 
 from rich.console import Console
 from rich.table import Table
@@ -14,6 +15,7 @@ from rich.text import Text
 from standfast.collector.audit.together import Audit, Opened, Partition
 from standfast.collector.collect.config import NO_SINK
 from standfast.ranges import Ranges
+from standfast.records import Place
 from standfastctl import resume
 from standfastctl.cluster.model import Cluster, Handler
 from standfastctl.tasks.audit.spools import Spools
@@ -21,7 +23,8 @@ from standfastctl.tasks.audit.timestamps import stored_at
 
 BUT_FOR_LETTERS = 3  # the exit code if dead letters and set-aside records are the only faults
 NAMED = 12  # ranges that are named one by one
-LISTED = 100  # with more partitions than this, the empty and healthy ones share a row
+LISTED = 100  # with more partitions than this, those without a finding share a row
+Times = list[list[int | None]]  # Unix ms of the first and last record of each missing range
 COLOURS = {0: "bold green", 3: "bold yellow"}
 # The places of a spool's records, with their titles.
 PLACES = {
@@ -87,8 +90,9 @@ def show(console: Console, found: Found) -> None:
             console.print(Text(f"- {host} was not asked: {why}", "bold red"))
         for host in audit.new:
             console.print(Text(f"- {host} has stored nothing yet: its part of the sink is new"))
+        stored = times(found.cluster, audit)
         for part in audit.partitions:
-            for line in sentences(found.cluster, part):
+            for line in sentences(part, stored[part.topic, part.number]):
                 console.print(Text(f"- {line}", "yellow"))
         for line in letters(audit):
             console.print(Text(f"- {line}", "yellow"))
@@ -149,7 +153,10 @@ def _table(name: str, audit: Audit) -> Table:
     for title in titles:
         table.add_column(title, justify="right")
     many_parts = len(audit.partitions) > LISTED
-    shown = [p for p in audit.partitions if not many_parts or p.log or p.dead or not p.good]
+    shown: list[Partition] = []
+    others: list[Partition] = []
+    for part in audit.partitions:
+        (others if many_parts and part.good and not part.dead else shown).append(part)
     for part in shown:
         bad = [len(part.missing), len(part.changed), len(part.stray), len(part.gone)]
         table.add_row(
@@ -159,18 +166,20 @@ def _table(name: str, audit: Audit) -> Table:
             f"{len(part.waiting):,}",
             f"{len(part.dead):,}",
         )
-    if empty := len(audit.partitions) - len(shown):
-        table.add_row(many(empty, "empty partition"), "0")
+    if others:
+        log, waiting = sum(len(p.log) for p in others), sum(len(p.waiting) for p in others)
+        label = many(len(others), "other partition" if shown else "partition")
+        table.add_row(label, f"{log:,}", *"0000", f"{waiting:,}", "0")
     return table
 
 
-def sentences(cluster: Cluster, part: Partition) -> list[str]:
+def sentences(part: Partition, when: Times) -> list[str]:
     """Return a sentence for each fault of a partition, with the offsets concerned."""
     place = f"{part.topic}/{part.number}"
     found = []
     if part.complaint:
         found.append(f"{place} could not be read to its end: {part.complaint}")
-    for (first, last), (begin, end) in zip(part.missing, times(cluster, part), strict=False):
+    for (first, last), (begin, end) in zip(part.missing, when, strict=False):
         span = f"offset {first}" if first == last else f"offsets {first}-{last}"
         stored = clock(begin) if begin == end else f"{clock(begin)} to {clock(end)}"
         found.append(f"{place}: missing: {span}, stored in the log {stored}")
@@ -269,10 +278,9 @@ def verdict(found: Found) -> str:
     return "nothing to judge: the log has no record of that time, or none at all"
 
 
-def times(cluster: Cluster, part: Partition) -> list[list[int | None]]:
-    """Return the timestamps (Unix ms) of the first and last record of each missing range, for the
-    first NAMED ranges.
-    """
-    ends = [pair for pair, _ in zip(part.missing, range(NAMED), strict=False)]
-    known = stored_at(cluster, part.topic, part.number, sorted({n for pair in ends for n in pair}))
-    return [[known.get(first), known.get(last)] for first, last in ends]
+def times(cluster: Cluster, audit: Audit) -> dict[Place, Times]:
+    """Return the times of each partition's first NAMED missing ranges."""
+    ends = {(p.topic, p.number): list(islice(p.missing, NAMED)) for p in audit.partitions}
+    wanted = {place: sorted({n for pair in of for n in pair}) for place, of in ends.items() if of}
+    known = stored_at(cluster, wanted)
+    return {p: [[known.get((p, n)) for n in pair] for pair in of] for p, of in ends.items()}

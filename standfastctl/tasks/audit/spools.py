@@ -14,7 +14,8 @@ from typing import Any
 from standfast.audit.union import FeedTotal, Total
 from standfast.collector.audit.account import Account, account
 from standfast.collector.audit.together import Audit
-from standfast.common.servers.topic_log import EARLIEST, LATEST, Stretch, watermarks
+from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import EARLIEST, LATEST, watermarks
 from standfast.errors import Failure, UserError
 from standfast.ranges import Gather, Ranges
 from standfast.records import record_of
@@ -164,12 +165,15 @@ def uncollected(cluster: Cluster, topic: str, audit: Audit) -> dict[str, Ranges]
     try:
         with closing(connect.consumer(cluster, "standfast-reading", **more)) as consumer:
             low, high = (watermarks(consumer, topic, [*positions], s) for s in (EARLIEST, LATEST))
-            for number, position in positions.items():
-                log = Stretch(consumer, topic, number, max(position, low[number]), high[number])
-                for record in (record_of(message, "") for message in log):
-                    if record.feed is not None and record.sequence is not None:
-                        found[record.feed].add(record.sequence)
-                log.whole()
+            spans = {
+                (topic, number): (max(position, low[number]), high[number])
+                for number, position in positions.items()
+            }
+            log = Stretches(consumer, spans)
+            for record in (record_of(message, "") for message in log):
+                if record.feed is not None and record.sequence is not None:
+                    found[record.feed].add(record.sequence)
+            log.whole()
     except KafkaException as error:
         raise OSError(f"kafka: {topic} cannot be read: {error.args[0].str()}") from None
     return {feed: numbers.ranges() for feed, numbers in found.items()}

@@ -14,11 +14,11 @@ from standfast.collector.collect import topic_ids
 from standfast.common.protocol import requests
 from standfast.common.servers import questions
 from standfast.common.servers.ask_kafka import words
+from standfast.common.servers.stretches import Stretches
 from standfast.common.servers.topic_log import (
     ANSWER,
     EARLIEST,
     LATEST,
-    Stretch,
     at,
     following,
     watermarks,
@@ -108,7 +108,7 @@ class Log:
     def read(self, place: str, start: int, end: int) -> Iterator[Message]:
         """Yield the records from `start` to before `end`. Raises Failure if some are unreadable."""
         one = _partition(place)
-        stretch = Stretch(self._consumer, one.topic, one.partition, start, end)
+        stretch = Stretches(self._consumer, {(one.topic, one.partition): (start, end)})
         yield from stretch
         stretch.whole()
 

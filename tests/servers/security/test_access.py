@@ -13,7 +13,7 @@ from kazoo.security import OPEN_ACL_UNSAFE
 
 from standfast import clients
 from standfast.collector.collect import strangers
-from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.collect.topic_ids import topic_ids
 from standfast.common.servers import questions, reassignments
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster, Security
@@ -226,5 +226,5 @@ def test_a_broker_answers_our_own_requests_for_replicas_topic_ids_and_groups(sec
         reassignments.begin(at, {trades: (99,)})
     assert reassignments.under_way(at) == {}
     assert trades in reassignments.disk(at[0]).copies
-    assert len(topic_id(at, "trades")) == 22
+    assert len(topic_ids(at, ["trades"])["trades"]) == 22
     assert wait_until(lambda: strangers.members(at, "nobody") == [], 60, "a coordinator")

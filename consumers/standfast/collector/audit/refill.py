@@ -10,19 +10,20 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import islice
+from itertools import islice, zip_longest
 from typing import TYPE_CHECKING
 
 from standfast.collector.collect.config import Config, reader
 from standfast.collector.collect.dead_letters import NotSent
 from standfast.collector.collect.keeping import Keeper
-from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.collect.topic_ids import topic_ids
 from standfast.collector.handler.function import report
 from standfast.collector.handler.guard import Guard
 from standfast.collector.handler.runner import Runner
 from standfast.collector.sinks.base import Refused, TooSlow, Unavailable
 from standfast.collector.sinks.handled import HandlerSink
-from standfast.common.servers.topic_log import ANSWER, Stretch
+from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import EARLIEST, LATEST, offsets_at
 from standfast.errors import Failure
 from standfast.ranges import Gather, Ranges
 from standfast.records import Record, record_of, unfit
@@ -40,6 +41,7 @@ NEAR = 2000  # offsets between two ranges that are read through rather than jump
 TRIES, PAUSE = 10, 1.0  # at a sink that is away: how often, seconds between
 
 Wanted = Mapping[str, Mapping[int, Ranges]]  # by topic, by partition
+Offsets = dict[tuple[str, str, int], Ranges]  # by topic id, topic and partition
 Letters = list[tuple[Record, str]]  # each record with the reason for which it is rejected
 
 
@@ -70,11 +72,8 @@ def refill(
     if isinstance(sink, HandlerSink):
         into.through(handler, sink, conflicts=conflicts)
     with log_of(config) as consumer, closing(sink):
-        for topic, partitions in wanted.items():
-            its_id = topic_id(config.bootstrap, topic)
-            for number, offsets in partitions.items():
-                if gone := from_log(consumer, into, (its_id, topic, number), offsets):
-                    into.done.gone[f"{topic}/{number}"] = gone
+        gone = from_log(consumer, into, _identified(config, wanted))
+    into.done.gone = {f"{topic}/{number}": of for (_, topic, number), of in gone.items()}
     return into.done
 
 
@@ -83,13 +82,16 @@ def skip(config: Config, wanted: Wanted, reason: str) -> None:
     Raises Failure.
     """
     with log_of(config) as consumer, closing(Keeper(config)) as keeper:
-        for topic, partitions in wanted.items():
-            its_id = topic_id(config.bootstrap, topic)
-            for number, offsets in partitions.items():
-                records = list(logged(consumer, (its_id, topic, number), offsets))
-                if len(records) < len(offsets):
-                    raise Failure(f"{topic}/{number}", "the log lacks a record that is named")
-                _bury(keeper, [(record, reason) for record in records])
+        for place, offsets in _identified(config, wanted).items():
+            records = [record for batch in logged(consumer, {place: offsets}) for record in batch]
+            if len(records) < len(offsets):
+                raise Failure(f"{place[1]}/{place[2]}", "the log lacks a record that is named")
+            _bury(keeper, [(record, reason) for record in records])
+
+
+def _identified(config: Config, wanted: Wanted) -> Offsets:
+    ids = topic_ids(config.bootstrap, list(wanted))
+    return {(ids[topic], topic, n): of for topic in wanted for n, of in wanted[topic].items()}
 
 
 def beside(record: Record) -> Record:
@@ -230,23 +232,33 @@ class Into:
         return rejected
 
 
-def from_log(
-    consumer: Consumer, into: Into, place: tuple[str, str, int], offsets: Ranges
-) -> Ranges:
-    """Bring these offsets of a partition (topic id, topic, number) into the sink. Returns the
-    offsets that the log does not have.
-    """
-    there = Ranges()
-    for batch in batches(logged(consumer, place, offsets)):
+def from_log(consumer: Consumer, into: Into, wanted: Offsets) -> Offsets:
+    """Bring these offsets into the sink. Returns those that the log does not have."""
+    there = {place: Ranges() for place in wanted}
+    for batch in logged(consumer, wanted):
         into.take(batch)
-        there |= Ranges.of(record.offset for record in batch)
-    return offsets - there
+        for record in batch:
+            there[record.topic_id, record.topic, record.partition].add_next(record.offset)
+    return {place: gone for place, offsets in wanted.items() if (gone := offsets - there[place])}
 
 
-def logged(consumer: Consumer, place: tuple[str, str, int], offsets: Ranges) -> Iterator[Record]:
-    """Yield the log's records at these offsets of a partition (topic id, topic, number)."""
-    for stretch in stretches(offsets):
-        yield from (r for r in _records(consumer, place, stretch) if r.offset in offsets)
+def logged(consumer: Consumer, wanted: Offsets) -> Iterator[list[Record]]:
+    """Yield the log's records at these offsets in batches, each partition's in their order. Raises
+    Failure if a partition cannot be read.
+    """
+    ids = {topic: topic_id for topic_id, topic, _ in wanted}
+    offsets = {(topic, number): of for (_, topic, number), of in wanted.items()}
+    low, high = (offsets_at(consumer, list(offsets), side) for side in (EARLIEST, LATEST))
+    for turn in zip_longest(*map(stretches, offsets.values())):  # a stretch of each partition
+        spans = {
+            place: (max(stretch[0], low[place]), min(stretch[1] + 1, high[place]))
+            for place, stretch in zip(offsets, turn, strict=True)
+            if stretch
+        }
+        log = Stretches(consumer, spans)
+        records = (record_of(m, ids[topic]) for (topic, _), run in log.runs() for m in run)
+        yield from batches(r for r in records if r.offset in offsets[r.place])
+        log.whole()
 
 
 def batches(records: Iterable[Record]) -> Iterator[list[Record]]:
@@ -265,17 +277,3 @@ def stretches(offsets: Ranges) -> list[tuple[int, int]]:
         else:
             found.append((first, last))
     return found
-
-
-def _records(
-    consumer: Consumer, place: tuple[str, str, int], stretch: tuple[int, int]
-) -> Iterator[Record]:
-    from confluent_kafka import TopicPartition
-
-    topic_id, topic, number = place
-    marks = consumer.get_watermark_offsets(TopicPartition(topic, number), timeout=ANSWER)
-    first, end = max(stretch[0], marks[0]), min(stretch[1] + 1, marks[1])
-    log = Stretch(consumer, topic, number, first, end)
-    for message in log:
-        yield record_of(message, topic_id)
-    log.whole()

@@ -11,9 +11,10 @@ from contextlib import closing
 from typing import TYPE_CHECKING
 
 from standfast.collector.audit.refill import Done, Into, batches, from_log, log_of
-from standfast.collector.collect.topic_ids import topic_id
+from standfast.collector.collect.topic_ids import topic_ids
 from standfast.collector.sinks.handled import HandlerSink
-from standfast.common.servers.topic_log import ANSWER, Stretch, partitions
+from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import EARLIEST, LATEST, offsets_at, partitions
 from standfast.ranges import Ranges
 from standfast.records import Record, record_of, unburied
 
@@ -55,15 +56,12 @@ def revive(
     if isinstance(sink, HandlerSink):
         into.through(handler, sink, again=True)
     with log_of(config) as consumer, closing(sink):
-        ids: dict[str, str] = {}
-        deleted: dict[Place, Ranges] = {}
-        for place, offsets in letters(config, topic).items():
-            its_id, name, _ = place
-            if name in config.topics and name not in ids:
-                ids[name] = topic_id(config.bootstrap, name)
-            there = ids.get(name) == its_id  # else it was made anew, or is no longer read
-            if left := from_log(consumer, into, place, offsets) if there else offsets:
-                deleted[place] = left
+        dead = letters(config, topic)
+        ids = topic_ids(config.bootstrap, list({name for _, name, _ in dead} & {*config.topics}))
+        # The others' topics were made anew, or are no longer read.
+        there = {place: of for place, of in dead.items() if ids.get(place[1]) == place[0]}
+        deleted = {place: of for place, of in dead.items() if place not in there}
+        deleted |= from_log(consumer, into, there)
         whole = letters(config, topic, least=1) if deleted else {}
         if wanted := {p: of & whole[p] for p, of in deleted.items() if p in whole}:
             for batch in batches(_buried(consumer, config.dead_letter, wanted)):
@@ -75,16 +73,14 @@ def _buried(consumer: Consumer, topic: str, wanted: Mapping[Place, Ranges]) -> I
     """Yield the wanted records from the dead-letter topic, as they were in their own topic. A
     record that was sent there twice comes twice.
     """
-    from confluent_kafka import TopicPartition
-
-    for number in partitions(consumer, topic):
-        marks = consumer.get_watermark_offsets(TopicPartition(topic, number), timeout=ANSWER)
-        log = Stretch(consumer, topic, number, *marks)
-        for message in log:
-            record = unburied(record_of(message, ""))
-            if record is None:
-                continue
-            place = record.topic_id, record.topic, record.partition
-            if record.offset in wanted.get(place, Ranges()):
-                yield record
-        log.whole()
+    places = [(topic, number) for number in partitions(consumer, topic)]
+    low, high = (offsets_at(consumer, places, side) for side in (EARLIEST, LATEST))
+    log = Stretches(consumer, {place: (low[place], high[place]) for place in places})
+    for message in log:
+        record = unburied(record_of(message, ""))
+        if record is None:
+            continue
+        place = record.topic_id, record.topic, record.partition
+        if record.offset in wanted.get(place, Ranges()):
+            yield record
+    log.whole()

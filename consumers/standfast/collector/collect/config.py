@@ -161,4 +161,6 @@ def reader(config: Config, isolation: str = "read_committed") -> Consumer:
     ask for the group's committed offsets, but never joins the group or commits.
     """
     more = {"enable_partition_eof": "true", "isolation_level": isolation}
+    # A collector gives up on a connection early, to fail over. A busy broker needs longer for TLS.
+    more["socket_connection_setup_timeout_ms"] = "5000"
     return clients.reader(config.group, config.bootstrap, config.consumer, **more)

@@ -12,6 +12,7 @@ from standfast.collector.sinks.base import Unavailable
 from standfast.common.protocol import requests
 from standfast.common.protocol.answer import Answer
 from standfast.common.servers import questions
+from standfast.errors import Failure
 from standfast.supervision import alarm, turns
 
 if TYPE_CHECKING:
@@ -21,7 +22,8 @@ LOOK_SECONDS = 1.0  # how often the controller is asked …
 HURRY_SECONDS = 0.3  # … and how often while an answer that is wanted does not come
 ANSWER_SECONDS = 1.0
 PATIENCE_SECONDS = 0.5  # how long `of` waits for a dead controller, once
-ONCE_SECONDS = 10.0  # how long `topic_id` waits
+ONCE_SECONDS = 30.0  # how long `topic_ids` waits …
+BUSY_SECONDS = 5.0  # … and for one answer: it has no earlier one to go on with
 
 
 class TopicIds:
@@ -34,8 +36,11 @@ class TopicIds:
     quorum may name itself. So an id changes only if more brokers lead to the new than to the old.
     """
 
-    def __init__(self, bootstrap: Sequence[str], topics: Sequence[str]) -> None:
-        self._brokers = list(bootstrap)
+    def __init__(
+        self, bootstrap: Sequence[str], topics: Sequence[str], seconds: float = ANSWER_SECONDS
+    ) -> None:
+        """`seconds` is the time for one broker's answer."""
+        self._brokers, self._seconds = list(bootstrap), seconds
         self._pool = ThreadPoolExecutor(1, "topic-ids")
         self._kept = questions.Kept()
         self._topics = list(topics)
@@ -105,9 +110,9 @@ class TopicIds:
         """Yield, for each broker that answers, the ids of the controller that it names."""
         for broker in self._brokers:
             try:
-                controller, ids = ask(self._kept, broker, self._topics)
+                controller, ids = ask(self._kept, broker, self._topics, self._seconds)
                 if controller and controller != broker:
-                    ids = ask(self._kept, controller, self._topics)[1]
+                    ids = ask(self._kept, controller, self._topics, self._seconds)[1]
             except OSError:
                 continue
             if controller:
@@ -124,25 +129,28 @@ class TopicIds:
             self._changed[topic] = found
 
 
-def topic_id(bootstrap: Sequence[str], topic: str) -> str:
-    """The id of one topic, asked for once. Raises Unavailable where no broker tells it in time."""
-    ids = TopicIds(bootstrap, [topic])
+def topic_ids(bootstrap: Sequence[str], topics: Sequence[str]) -> dict[str, str]:
+    """The topics' ids, asked for once. Raises Failure where no broker tells them in time."""
+    ids = TopicIds(bootstrap, topics, BUSY_SECONDS)
     for _ in turns(ONCE_SECONDS, 0):  # `of` waits by itself
         try:
-            return ids.of(topic)
+            return {topic: ids.of(topic) for topic in topics}
         except Unavailable as error:
             last = error
-    raise last
+    what = f"{last}, after {ONCE_SECONDS:.0f} s: no controller answers, or there is no such topic"
+    raise Failure("kafka", f"{what}; next: standfastctl status")
 
 
-def ask(kept: questions.Kept, address: str, topics: Sequence[str]) -> tuple[str, dict[str, str]]:
+def ask(
+    kept: questions.Kept, address: str, topics: Sequence[str], seconds: float = ANSWER_SECONDS
+) -> tuple[str, dict[str, str]]:
     """The controller's "host:port", and the id of each topic that exists, as the broker at
-    "host:port" knows them. Raises OSError where it does not answer within a second.
+    "host:port" knows them. Raises OSError where it does not answer within `seconds`.
 
     librdkafka sends this question to the controller alone. While that is away, it connects some
     thousand times a second, until the question's time-out.
     """
-    return parse(kept.kafka_answer(address, requests.metadata_with_ids(topics), ANSWER_SECONDS))
+    return parse(kept.kafka_answer(address, requests.metadata_with_ids(topics), seconds))
 
 
 def parse(answer: bytes) -> tuple[str, dict[str, str]]:

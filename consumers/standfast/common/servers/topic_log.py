@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from standfast.errors import Failure
 from standfast.supervision import turns
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Message, TopicPartition
 
+    from standfast.records import Place
 
 ANSWER = 10.0  # seconds for one question to the brokers
 PAUSE = 0.2  # seconds between two questions
@@ -57,14 +57,21 @@ def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> di
 
 
 def watermarks(consumer: Consumer, topic: str, numbers: Sequence[int], side: int) -> dict[int, int]:
-    """Return each partition's first offset (`side` EARLIEST) or end (LATEST), with one request to a
-    leader for many partitions. Raises KafkaException if the brokers fail for SILENCE seconds.
+    """As `offsets_at`, for partitions of one topic, by their numbers."""
+    found = offsets_at(consumer, [(topic, number) for number in numbers], side)
+    return {number: offset for (_, number), offset in found.items()}
+
+
+def offsets_at(consumer: Consumer, places: Sequence[Place], when: int) -> dict[Place, int]:
+    """Return each partition's first offset (`when` EARLIEST), its end (LATEST), or its first offset
+    stored at `when` (Unix ms) or later, which is negative if there is none. A leader gets one
+    request for many partitions. Raises KafkaException if the brokers fail for SILENCE seconds.
     """
     from confluent_kafka import KafkaException, TopicPartition
 
-    found: dict[int, int] = {}
-    for start in range(0, len(numbers), AT_ONCE):
-        asked = [TopicPartition(topic, n, side) for n in numbers[start : start + AT_ONCE]]
+    found: dict[Place, int] = {}
+    for start in range(0, len(places), AT_ONCE):
+        asked = [TopicPartition(*place, when) for place in places[start : start + AT_ONCE]]
         for _ in turns(SILENCE, PAUSE):
             try:
                 answers = consumer.offsets_for_times(asked, timeout=ANSWER)
@@ -75,7 +82,7 @@ def watermarks(consumer: Consumer, topic: str, numbers: Sequence[int], side: int
                 break
         else:
             raise KafkaException(error)
-        found |= {place.partition: place.offset for place in answers}
+        found |= {(place.topic, place.partition): place.offset for place in answers}
     return found
 
 
@@ -115,51 +122,6 @@ def following(
             elif error.name() == "_PARTITION_EOF":
                 found[place] = Next(offset, None)
     return found
-
-
-@dataclass
-class Stretch:
-    """Iterates over one partition's records from offset `start` to `end` (exclusive). Afterwards
-    `complaint` says why the reading ended early. `consumer` must report a partition's end.
-    """
-
-    consumer: Consumer
-    topic: str
-    number: int
-    start: int
-    end: int
-    complaint: str = ""
-
-    def __iter__(self) -> Iterator[Message]:
-        from confluent_kafka import TopicPartition
-
-        if self.start >= self.end:
-            return
-        self.consumer.assign([TopicPartition(self.topic, self.number, self.start)])
-        heard, left = time.monotonic(), self.end - self.start
-        while time.monotonic() - heard < SILENCE:
-            messages = self.consumer.consume(min(BATCH, left), WAIT)  # a larger batch would wait
-            for message in messages:
-                error, offset = message.error(), message.offset()
-                if error is not None and error.name() != "_PARTITION_EOF":
-                    self.complaint = f"offset {offset}: {error.str()}"
-                    return
-                if offset is None or offset >= self.end:
-                    return
-                # Ignore an EOF below `end`: a new leader may not know yet how far its log goes.
-                if error is None:
-                    yield message
-                    left = self.end - offset - 1
-                    if not left:
-                        return
-            if messages:  # the caller may have taken long over them
-                heard = time.monotonic()
-        self.complaint = f"nothing was heard of it for {SILENCE:.0f} s"
-
-    def whole(self) -> None:
-        """Raises Failure where not everything was read."""
-        if self.complaint:
-            raise Failure(f"{self.topic}/{self.number}", self.complaint)
 
 
 @dataclass

@@ -19,7 +19,7 @@ from standfast.ranges import Ranges
 from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastctl import connect, tasks
 from standfastctl.queries import producers
-from standfastctl.tasks.audit import as_json, audit, noted, screen, spools
+from standfastctl.tasks.audit import audit, noted, screen, spools
 from tests.unit import audit_base
 from tests.unit.audit_base import bring, config
 from tests.unit.spools_base import answer, state
@@ -46,8 +46,7 @@ class Stream:
         self.spool()
         patch.setattr(connect, "run", self._run)
         patch.setattr(producers, "relay", lambda *_: self.answer)
-        patch.setattr(screen, "times", lambda *_: [])
-        patch.setattr(as_json, "times", lambda *_: [])
+        patch.setattr(screen, "stored_at", lambda *_: {})
         patch.setattr(
             connect,
             "consumer",
@@ -74,7 +73,7 @@ class Stream:
     def _run(self, _cluster, _host, line, _seconds):
         command = "tally" if " tally " in line else "audit"
         if command == "audit":
-            rows = list(on_host.audited(self.config, self.topic, None, None))
+            rows = on_host.audited(self.config, [self.topic], None, None)
             found = {"host": "kafka1", "partitions": rows}
         else:
             sink = self.config.open_sink(create=False)

@@ -6,13 +6,12 @@ import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from standfast.collector.audit import refill, refill_command
-from standfast.collector.audit.audit import Span, Topic, _partition, highest, merge
+from standfast.collector.audit.compare import Part, Span, Topic, _partition, highest, merge
 from standfast.collector.audit.together import Audit, Partition, together
 from standfast.collector.collect.config import Config, SinkConfig
 from standfast.collector.sinks.sqlite import SqliteSink
@@ -42,8 +41,13 @@ def rows(*offsets: int) -> list[tuple[int, bytes]]:
     return [(offset, b"%d" % offset) for offset in offsets]
 
 
+def merged(log: Any, rows: Any) -> Part:
+    merge(part := Part(), log, rows)
+    return part
+
+
 def test_each_record_is_held_against_its_own_row() -> None:
-    part = merge(log(1, 2, 3, 7, 8), [*rows(1, 2), (7, b"other"), *rows(8, 9)])
+    part = merged(log(1, 2, 3, 7, 8), [*rows(1, 2), (7, b"other"), *rows(8, 9)])
     assert part.log == Ranges.of([1, 2, 3, 7, 8])
     assert part.stored == Ranges.of([1, 2, 8])
     assert part.changed == Ranges.of([7])
@@ -51,14 +55,14 @@ def test_each_record_is_held_against_its_own_row() -> None:
 
 
 def test_a_row_where_the_log_has_a_gap_is_stray() -> None:
-    assert merge(log(1, 5), rows(0, 1, 3, 5)).stray == Ranges.of([0, 3])
+    assert merged(log(1, 5), rows(0, 1, 3, 5)).stray == Ranges.of([0, 3])
 
 
 def test_a_record_is_hashed_only_where_the_sink_has_it() -> None:
     def never() -> bytes:
         raise AssertionError("hashed for nothing")
 
-    assert merge([(1, never)], rows()).log == Ranges.of([1])
+    assert merged([(1, never)], rows()).log == Ranges.of([1])
 
 
 def test_what_one_host_lacks_another_may_hold() -> None:
@@ -172,12 +176,12 @@ def test_the_highest_offset_below_the_log_is_a_records_or_a_dead_letters(tmp_pat
 def test_a_host_says_what_its_sink_has_below_the_log(
     compacted: bool, start: int, expected: int | None, tmp_path: Path
 ) -> None:
-    reader: Any = SimpleNamespace(get_watermark_offsets=lambda place, timeout: (100, start))
+    reader: Any = None
     sink = SqliteSink(tmp_path / "sink.db", "collector", "kafka1")
     try:
         sink.write([stored(49)])
         topic, span = Topic("trades", "id", compacted), Span(100, start, start, start)
-        assert _partition(reader, sink, topic, 0, span)["highest"] == expected
+        assert _partition(reader, sink, topic, 0, span, Part())["highest"] == expected
     finally:
         sink.close()
 
@@ -194,9 +198,7 @@ def test_what_is_gone_is_shown_with_its_offsets_and_counted(
 
     found = task.Found(lab(), {"collector": together([old(highest=49)], {})})
     (part,) = found.audits["collector"].partitions
-    assert sentences(found.cluster, part) == [
-        "trades/0: older than the log, and in no sink: offsets 50-99"
-    ]
+    assert sentences(part, []) == ["trades/0: older than the log, and in no sink: offsets 50-99"]
     assert verdict(found).startswith("50 records lost: older than the log, and in no sink")
     shown = task.as_object(found)["collectors"]["collector"]["partitions"][0]
     assert shown["gone"] == [[50, 99]]

@@ -14,10 +14,12 @@ import pytest
 
 from standfast import clients
 from standfast.collector.audit import audit, refill, revive
+from standfast.collector.audit.compare import Topic
 from standfast.collector.audit.together import Partition, together
 from standfast.collector.collect.config import Config, reader
 from standfast.collector.collect.dead_letters import DeadLetters
-from standfast.common.servers.topic_log import Stretch, TopicLog
+from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import TopicLog
 from standfast.errors import Failure
 from standfast.feed import sender
 from standfast.ranges import Ranges
@@ -38,7 +40,7 @@ BAD = "not JSON: Expecting value: line 1 column 1 (char 0)"
 def audited(of: Config, **more: Any) -> Partition:
     """The first partition; the others are empty."""
     asked = {"since": None, "until": None, **more}
-    rows = list(audit.audited(of, of.topics[0], **asked))
+    rows = audit.audited(of, of.topics, **asked)
     return together([{"host": of.instance, "partitions": rows}], {}).partitions[0]
 
 
@@ -46,7 +48,7 @@ def test_a_sink_that_is_new_is_empty_and_can_be_filled(kafka: Kafka, tmp_path: P
     of = config(kafka, tmp_path, "new")
     kafka.send("new", b"0", b"1", b"2")
     kafka.commit("new", "new", 3)
-    rows = list(audit.audited(of, "new", None, None))
+    rows = audit.audited(of, ["new"], None, None)
     found = together([{"host": "kafka1", "partitions": rows}], {})
     assert (found.new, found.partitions[0].missing) == (("kafka1",), Ranges([(0, 2)]))
     assert not of.sink.path.exists(), "an audit makes no sink"  # type: ignore[union-attr]
@@ -110,14 +112,14 @@ def test_a_minute_more_is_read_on_either_side_of_a_time(
 ) -> None:
     asked = []
 
-    def at(consumer: Any, topic: str, ends: dict[int, int], time_ms: int) -> dict[int, int]:
-        asked.append(time_ms)
-        return ends
+    def offsets_at(consumer: Any, places: list[Any], when: int) -> dict[Any, int]:
+        asked.append(when)
+        return dict.fromkeys(places, 0)
 
-    monkeypatch.setattr(audit, "at", at)
+    monkeypatch.setattr(audit, "offsets_at", offsets_at)
     kafka.send("times", b"0")
     audited(config(kafka, tmp_path, "times"), since=100_000, until=200_000)
-    assert asked == [40_000, 260_000]
+    assert [when for when in asked if when >= 0] == [40_000, 260_000]
 
 
 # --- an open transaction ---
@@ -143,10 +145,10 @@ def began(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("began")
 def test_an_open_transaction_is_named_with_what_it_holds_back() -> None:
-    topic = audit.Topic(TOPIC, "id")
+    topic = Topic(TOPIC, "id")
     found = audit.opened(marks(17), marks(23), topic, 0, 17, patience=0.0)
     assert found == {"offset": 17, "since": 5000, "behind": 6}
-    early = audit.Topic(TOPIC, "id", until=5000 - audit.MARGIN - 1)
+    early = Topic(TOPIC, "id", until=5000 - audit.MARGIN - 1)
     assert audit.opened(marks(17), marks(23), early, 0, 17, patience=0.0) is None
 
 
@@ -155,7 +157,7 @@ def test_an_open_transaction_is_named_with_what_it_holds_back() -> None:
     ("stable", "high"), [((17,), (17,)), ((17, 17, 24), (23, 23, 24)), ((23,), (23,))]
 )
 def test_a_transaction_that_ends_soon_is_none(stable: Any, high: Any) -> None:
-    topic = audit.Topic(TOPIC, "id")
+    topic = Topic(TOPIC, "id")
     assert audit.opened(marks(*stable), marks(*high), topic, 0, 17, float("inf")) is None
 
 
@@ -248,7 +250,7 @@ def test_a_header_that_is_no_text_breaks_no_replay_and_no_look_for_a_feed(
     of = config(kafka, tmp_path, "replayed")
     kafka.send("replayed", b"v", b"v", header=b"caf\xe9")
     consumer = reader(of)
-    first, second = Stretch(consumer, "replayed", 0, 0, 2)
+    first, second = Stretches(consumer, {("replayed", 0): (0, 2)})
     consumer.close()
     written = json.loads(line(first))
     assert (written["value"], written["headers"]) == ("v", None)
@@ -355,6 +357,17 @@ def test_what_the_log_has_no_more_comes_back_from_the_dead_letter_topic(
         assert rows.fetchall() == [("before", b"0", '[["a", "b"]]', 7, whole.sha256)]
 
 
+def test_what_the_log_lacks_of_the_same_topic_comes_back_from_there_too(
+    kafka: Kafka, tmp_path: Path
+) -> None:
+    of = config(kafka, tmp_path, "lacks")
+    kafka.send("lacks", b"0")
+    (record,) = buried(of, 5)
+    kafka.producer.produce("lacks.dead", b"5", b"key", headers=dead_letter_headers(record, BAD))
+    assert kafka.producer.flush(20) == 0
+    assert (revive.revive(of).stored, revive.letters(of)) == (1, {})
+
+
 def test_a_revival_that_is_interrupted_leaves_each_record_on_one_side(
     kafka: Kafka, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -383,9 +396,9 @@ def test_a_log_that_cannot_be_read_to_its_end_ends_a_refill(
     kafka.send("unread", b"0")
 
     def fails(log: Any) -> Iterator[Any]:
-        log.complaint = "offset 0: bad"
+        log.complaints["unread", 0] = "offset 0: bad"
         return iter(())
 
-    monkeypatch.setattr(refill.Stretch, "__iter__", fails)
+    monkeypatch.setattr(Stretches, "runs", fails)
     with pytest.raises(Failure, match="unread/0: offset 0: bad"):
         bring(config(kafka, tmp_path, "unread"), (0, 0))

@@ -14,6 +14,7 @@ from standfast.collector.collect.topic_ids import TopicIds
 from standfast.collector.sinks.base import Unavailable
 from standfast.common.protocol.answer import CORRELATION, Answer
 from standfast.common.servers import questions
+from standfast.errors import Failure
 
 # A Kafka 3.9.2's answer about a topic of two partitions and one that does not exist.
 ANSWER = base64.b64decode(
@@ -27,10 +28,12 @@ ANSWER = base64.b64decode(
 class Broker:
     """The controller: it answers with the id of the moment, and refuses while it is away."""
 
-    id, away = "A", False
+    id, away, takes = "A", False, 0.0
 
-    def ids(self, _: object, address: str, topics: list[str]) -> tuple[str, dict[str, str]]:
-        if self.away:
+    def ids(
+        self, _: object, address: str, topics: list[str], seconds: float
+    ) -> tuple[str, dict[str, str]]:
+        if self.away or seconds < self.takes:
             raise ConnectionError("Connection refused")
         return address, dict.fromkeys(topics, self.id)
 
@@ -65,6 +68,17 @@ def test_while_the_controller_is_away_what_it_said_last_is_true(
     controller.away = True
     ids.doubt()
     assert ids.of("trades") == "A"
+
+
+def test_a_command_waits_for_a_busy_controller_and_names_one_that_is_away(
+    controller: Broker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    controller.takes = 3.0
+    assert topic_ids.topic_ids(["kafka1:9092"], ["a", "b"]) == {"a": "A", "b": "A"}
+    controller.away = True
+    monkeypatch.setattr(topic_ids, "ONCE_SECONDS", 0.01)
+    with pytest.raises(Failure, match=r"^kafka: the id of topic a .* next: standfastctl status"):
+        topic_ids.topic_ids(["kafka1:9092"], ["a", "b"])
 
 
 def test_the_controller_is_asked_and_not_a_broker_that_may_have_missed_something(

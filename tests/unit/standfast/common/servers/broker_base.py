@@ -57,6 +57,7 @@ class Broker:
     no_times: set[int] = field(default_factory=set)  # partitions whose times nobody tells
     slow: float = 0.0  # seconds for each answer with records
     closed: int = 0
+    groups: list[list[int]] = field(default_factory=list)  # the partitions of each assignment
     assigned: dict[int, int] = field(default_factory=dict)
     coming: Iterator[Message] = field(default_factory=lambda: iter(()))
 
@@ -91,7 +92,13 @@ class Broker:
 
     def assign(self, places: list[TopicPartition]) -> None:
         self.assigned = {place.partition: place.offset for place in places}
+        self.groups.append(list(self.assigned))
         self.coming = self._come()
+
+    def incremental_unassign(self, places: list[TopicPartition]) -> None:
+        gone = {place.partition for place in places}
+        assert gone <= self.assigned.keys()
+        self.assigned = {n: start for n, start in self.assigned.items() if n not in gone}
 
     def _come(self) -> Iterator[Message]:
         yield from self.first

@@ -10,8 +10,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 from standfast import supervision
 from standfast.common.servers import topic_log
-from standfast.common.servers.topic_log import READING, Stretch, TopicLog
-from standfast.errors import Failure
+from standfast.common.servers.topic_log import READING, TopicLog
 from tests.unit.clock_base import Clock
 from tests.unit.standfast.common.servers.broker_base import (
     END,
@@ -273,43 +272,3 @@ def test_a_reader_that_fails_closes_the_consumer(clock: Clock) -> None:
     with pytest.raises(ValueError):
         fails()
     assert broker.closed == 1
-
-
-# --- one partition, from one offset to another ---
-
-
-def stretch(broker: Broker, start: int = 0, end: int = 4) -> Stretch:
-    return Stretch(broker, TOPIC, 0, start, end)  # type: ignore[arg-type]
-
-
-def test_a_stretch_is_read_from_its_start_to_its_end(clock: Clock) -> None:
-    log = stretch(Broker(clock, {0: [0, 1, 2, 3, 4, 5]}), 1, 5)
-    assert read(log) == {0: [1, 2, 3, 4]}
-    log.whole()
-    assert read(stretch(Broker(clock, {0: [0, 1]}, highs={0: 4}))) == {0: [0, 1]}
-    assert clock.now == 1000.0
-
-
-def test_an_error_in_the_middle_of_a_stretch_is_a_complaint(clock: Clock) -> None:
-    bad = KafkaError(KafkaError._BAD_MSG)
-    log = stretch(Broker(clock, {0: [0, 1, 2, 3]}, first=[Message(0, 0), Message(1, 0, bad)]))
-    assert read(log) == {0: [0]}
-    assert log.complaint == "offset 1: Local: Bad message format"
-    with pytest.raises(Failure, match="trades/0: offset 1: "):
-        log.whole()
-
-
-@pytest.mark.parametrize("early", [False, True], ids=["silence", "an end that is none"])
-def test_a_stretch_that_ends_before_its_end_is_a_complaint(clock: Clock, early: bool) -> None:
-    """A new leader may say that its log ends before what was acknowledged."""
-    first = [Message(0, 0, END)] if early else []
-    log = stretch(Broker(clock, {0: [0, 1, 2, 3]}, first=first, stops={0: 2}))
-    assert read(log) == {0: [0, 1]}
-    assert log.complaint == "nothing was heard of it for 30 s"
-
-
-def test_whoever_takes_a_stretch_may_take_long(clock: Clock) -> None:
-    log = stretch(Broker(clock, {0: [0, 1, 2, 3]}))
-    for _ in log:
-        clock.sleep(60)
-    assert not log.complaint

@@ -1,0 +1,189 @@
+"""Compare the records of many partitions with a sink's rows, and keep the result as ranges."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import TYPE_CHECKING, Any
+
+from standfast.collector.audit.refill import beside, logged
+from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import (
+    EARLIEST,
+    LATEST,
+    offsets_at,
+)
+from standfast.ranges import Ranges
+from standfast.records import Place, record_of
+
+if TYPE_CHECKING:
+    from confluent_kafka import Consumer
+
+    from standfast.collector.sinks.base import Sink
+
+ROWS = """SELECT "offset", sha256 FROM records WHERE topic_id = ? AND partition = ?
+    AND "offset" >= ? AND "offset" < ? ORDER BY "offset" """
+DEAD = """SELECT "offset", reason, whole FROM dead_letters WHERE topic_id = ? AND partition = ?
+    AND "offset" >= ? AND "offset" < ? ORDER BY "offset" """
+OLDER = """SELECT "offset" FROM {} WHERE topic_id = ? AND partition = ? AND "offset" < ?
+    ORDER BY "offset" DESC LIMIT 1"""
+KINDS, OTHERS = 20, "others"  # how many kinds of reasons are told apart
+ENDLESS = 2**62  # above every offset: a row behind the log's end is one too many
+
+
+@dataclass(frozen=True)
+class Topic:
+    """A topic that is audited. `until` is up to when it is read (Unix ms), None for all of it."""
+
+    name: str
+    id: str
+    compacted: bool = False
+    until: int | None = None
+
+
+@dataclass(frozen=True)
+class Span:
+    """The offsets to audit: from `start` to `end` (exclusive). `committed` is the group's committed
+    offset; `first` is the log's first offset.
+    """
+
+    first: int
+    start: int
+    end: int
+    committed: int
+
+
+@dataclass
+class Part:
+    """One partition's offsets. `log`: the log has a record. `stored`: the sink has the same record.
+    `changed`: the sink has another content. `stray`: only the sink has a record.
+    """
+
+    log: Ranges = field(default_factory=Ranges)
+    stored: Ranges = field(default_factory=Ranges)
+    changed: Ranges = field(default_factory=Ranges)
+    stray: Ranges = field(default_factory=Ranges)
+
+
+def merge(
+    part: Part, log: Iterable[tuple[int, Callable[[], bytes]]], rows: Iterable[tuple[int, bytes]]
+) -> None:
+    """Compare the log's next records with the sink's next rows, both in ascending order of offsets,
+    and add the result to `part`. A record's content is hashed only where the sink has a row for it.
+    """
+    ahead = iter(rows)
+    row = next(ahead, None)
+    for offset, digest in log:
+        part.log.add_next(offset)
+        while row is not None and row[0] < offset:
+            part.stray.add_next(row[0])
+            row = next(ahead, None)
+        if row is not None and row[0] == offset:
+            same = bytes(row[1]) == digest()
+            (part.stored if same else part.changed).add_next(offset)
+            row = next(ahead, None)
+    while row is not None:
+        part.stray.add_next(row[0])
+        row = next(ahead, None)
+
+
+def compared(
+    consumer: Consumer, sink: Sink, topics: Mapping[str, Topic], spans: Mapping[Place, Span]
+) -> Iterator[tuple[Place, dict[str, Any]]]:
+    """Yield each partition's audit. Raises KafkaException, Unavailable."""
+    sink.open()
+    high = offsets_at(consumer, list(spans), LATEST)  # above all that the sink's snapshot may hold
+    parts = {place: Part() for place in spans}
+    reached = {place: span.start for place, span in spans.items()}
+
+    def rows(place: Place, end: int) -> Iterator[tuple[int, bytes]]:
+        start, reached[place] = reached[place], max(reached[place], end)
+        return sink.rows(ROWS, (topics[place[0]].id, place[1], start, end))
+
+    log = Stretches(consumer, {place: (span.start, span.end) for place, span in spans.items()})
+    for place, run in log.runs():
+        records = ((m.offset() or 0, lambda m=m: record_of(m).sha256) for m in run)
+        merge(parts[place], records, rows(place, (run[-1].offset() or 0) + 1))
+    for place, span in spans.items():
+        end = ENDLESS if topics[place[0]].until is None else span.end
+        merge(parts[place], (), rows(place, end))
+    # The sink alone rightly holds what retention deleted, what compaction removed, and what was
+    # written during the audit.
+    odd = [place for place, part in parts.items() if part.stray]
+    for place, low in offsets_at(consumer, odd, EARLIEST).items():
+        part, topic = parts[place], topics[place[0]]
+        outside = (0, low), (spans[place].end, high[place])
+        rightly = Ranges((a, b - 1) for a, b in outside if a < b)
+        part.stray = Ranges() if topic.compacted else part.stray - rightly
+    for place, span in spans.items():
+        row = _partition(consumer, sink, topics[place[0]], place[1], span, parts.pop(place))
+        yield place, row | {"complaint": log.complaints.get(place, "")}
+
+
+def _partition(
+    consumer: Consumer, sink: Sink, topic: Topic, number: int, span: Span, part: Part
+) -> dict[str, Any]:
+    end = ENDLESS if topic.until is None else span.end
+    both = _kept_beside(consumer, sink, (topic.id, topic.name, number), part.changed)
+    from_the_first = span.start <= span.first
+    kinds, cut = letters(sink, (topic.id, number, 0 if from_the_first else span.start, end))
+    # Look for deleted records only if the topic is not compacted and is read from its start.
+    whole = not topic.compacted and from_the_first
+    older = highest(sink, topic.id, number, span.first) if whole and span.first else None
+    return {
+        "topic_id": topic.id,
+        "topic": topic.name,
+        "partition": number,
+        "new": sink.new,
+        "first": span.first,
+        "highest": older,
+        "start": span.start,
+        "end": span.end,
+        "committed": span.committed,
+        "log": part.log.pairs(),
+        "stored": (part.stored | both).pairs(),
+        "changed": (part.changed - both).pairs(),
+        "stray": part.stray.pairs(),
+        "dead": {kind: offsets.pairs() for kind, offsets in kinds.items()},
+        "cut": cut.pairs(),
+    }
+
+
+def _kept_beside(
+    consumer: Consumer, sink: Sink, place: tuple[str, str, int], changed: Ranges
+) -> Ranges:
+    """Return the `changed` offsets whose record in the log a refill has stored beside the other."""
+    found = Ranges()
+    for batch in logged(consumer, {place: changed}) if changed else ():
+        for second_id, of_epoch in groupby(map(beside, batch), lambda record: record.topic_id):
+            records = list(of_epoch)
+            bounds = (second_id, place[2], records[0].offset, records[-1].offset + 1)
+            held = {(offset, bytes(digest)) for offset, digest in sink.rows(ROWS, bounds)}
+            found |= Ranges.of(r.offset for r in records if (r.offset, r.sha256) in held)
+    return found
+
+
+def letters(sink: Sink, bounds: tuple[str, int, int, int]) -> tuple[dict[str, Ranges], Ranges]:
+    """Return the offsets of a partition's dead letters by kind of reason (the reason, with N for
+    each number), and the offsets whose letter in the dead-letter topic is incomplete.
+    """
+    kinds: dict[str, Ranges] = {}
+    cut = Ranges()
+    for offset, reason, whole in sink.rows(DEAD, bounds):
+        kind = re.sub(r"\d+", "N", reason)
+        if kind not in kinds and len(kinds) >= KINDS:
+            kind = OTHERS
+        kinds.setdefault(kind, Ranges()).add_next(offset)
+        if not whole:
+            cut.add_next(offset)
+    return kinds, cut
+
+
+def highest(sink: Sink, topic_id: str, number: int, first: int) -> int | None:
+    """The highest offset below `first` that the sink holds, as a record or a dead letter."""
+    place = (topic_id, number, first)
+    tables = ("records", "dead_letters")
+    found = (row[0] for table in tables for row in sink.rows(OLDER.format(table), place))
+    return max(found, default=None)
