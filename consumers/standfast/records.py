@@ -5,7 +5,8 @@ from __future__ import annotations
 import base64
 import json
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from hashlib import sha256
 from json.encoder import encode_basestring_ascii as quoted
 from operator import methodcaller
@@ -43,7 +44,7 @@ _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]").search
 
 @dataclass(slots=True)
 class Record:
-    """One record of the log. Times in Unix milliseconds; `sha256` is of key, value, headers.
+    """One record of the log. Times in Unix milliseconds.
 
     `fault`: why it cannot be read whole, or "". `epoch`: its leader epoch, -1 if unknown.
     """
@@ -59,7 +60,7 @@ class Record:
     event_time: int | None
     feed: str | None
     sequence: int | None
-    sha256: bytes
+    digest: bytes = field(compare=False)  # `sha256`, or b"" until that is asked for
     fault: str = ""
     epoch: int = -1
 
@@ -67,6 +68,14 @@ class Record:
     def id(self) -> Key:
         """The record's unique key: (topic id, partition, offset)."""
         return self.topic_id, self.partition, self.offset
+
+    @property
+    def sha256(self) -> bytes:
+        """The hash of key, value and headers. It is made late: while a database loads the rows
+        before this one.
+        """
+        self.digest = self.digest or content_hash(self.key, self.value, self.headers)
+        return self.digest
 
     @property
     def place(self) -> Place:
@@ -97,7 +106,7 @@ def record_of(message: Message, topic_id: str = "") -> Record:
         _time(known.get(EVENT_TIME_HEADER)),
         feed,
         sequence,
-        content_hash(key, value, headers),
+        b"",
         fault,
         -1 if epoch is None else epoch,
     )
@@ -194,7 +203,7 @@ def unburied(letter: Record) -> Record | None:
         offset=int(offset),
         timestamp_ms=None if timestamp == "None" else int(timestamp),
         headers=headers,
-        sha256=content_hash(letter.key, letter.value, headers),
+        digest=b"",
     )
 
 
@@ -221,6 +230,7 @@ def _number(value: bytes | None) -> int | None:
     return number if number <= LARGEST else None
 
 
+@lru_cache(256)
 def _feed(value: bytes | None) -> str | None:
     if not value or len(value) > LONGEST_FEED:
         return None

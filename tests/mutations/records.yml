@@ -174,6 +174,12 @@ consumers/standfast/collector/sinks/postgresql.py:
     - why: COPY writes no number into a column that would misread it.
       text: cursor.description or ()] != TYPES
       becomes: cursor.description or ()] == []
+    - why: Numbers go unchecked only where an index refuses one that is taken.
+      text: or not self._execute(ONCE_PER_NUMBER, ())
+      becomes: ''
+    - why: A record that a trigger left out of a COPY does not count as stored.
+      text: if copied and cursor.rowcount != len(rows)
+      becomes: if False
     - why: What COPY does not take is no dead letter for that.
       text: self._execute("ROLLBACK TO copying", ())
       becomes: raise

@@ -239,10 +239,69 @@ def test_a_table_that_copy_does_not_fit_gets_its_records_all_the_same(
     assert sink._execute("SELECT sum(timestamp_ms) FROM records", ()) == [(len(MANY) + 1,)]
 
 
+def later(by: int, *, numbers: int) -> list[Record]:
+    """MANY at higher offsets, with numbers that are higher by `numbers`."""
+    return [record(r.offset + by, b"%d" % r.offset, r.offset + numbers) for r in MANY]
+
+
+def test_numbers_are_looked_up_only_around_repeats(
+    sink: PostgresSink, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked, real = [], sink._first_of_feed
+    monkeypatch.setattr(sink, "_first_of_feed", lambda *of: asked.append(of[2][0]) or real(*of))
+    for by, numbers in ((0, 0), (100, 100), (200, 100), (300, 300), (400, 400), (400, 400)):
+        sink.write(later(by, numbers=numbers))
+    assert asked == [101, 301]
+    assert sink._execute("SELECT count(*) FROM events", ()) == [(4 * len(MANY) + 1,)]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "",
+        "DROP INDEX records_of_feed",
+        """DROP INDEX records_of_feed;
+        CREATE INDEX records_of_feed ON records (feed, topic, sequence)""",
+        """DROP INDEX records_of_feed;
+        CREATE UNIQUE INDEX records_of_feed ON records (feed, topic, sequence, "offset")""",
+        """CREATE TABLE older () INHERITS (records);
+        INSERT INTO older SELECT * FROM records; DELETE FROM ONLY records""",
+    ],
+    ids=["as made", "no index", "not unique", "a wider index", "rows in a child table"],
+)
+def test_a_repeat_and_a_clash_among_new_records_are_marked(
+    sink: PostgresSink, database: Connect, change: str
+) -> None:
+    sink.write(MANY)
+    changed(database, change)
+    clash = record(901, b"other", 2)
+    written = sink.write([*later(100, numbers=100), record(900, b"1", 1), clash])
+    assert written == Written(new=len(MANY) + 2, repeats=1, clashes=[clash])
+    marked = 'SELECT "offset", repeat FROM records WHERE repeat <> 0 ORDER BY 1'
+    assert sink._execute(marked, ()) == [(900, 1), (901, 2)]
+
+
+def test_a_record_that_a_trigger_leaves_out_does_not_count_as_stored(
+    sink: PostgresSink, database: Connect
+) -> None:
+    sink.write(MANY)
+    changed(
+        database,
+        """CREATE FUNCTION nothing() RETURNS trigger AS 'BEGIN RETURN NULL; END' LANGUAGE plpgsql;
+        CREATE TRIGGER out BEFORE INSERT ON records FOR EACH ROW WHEN (NEW.sequence = 107)
+        EXECUTE FUNCTION nothing()""",
+    )
+    with pytest.raises(Raced):
+        sink.write(later(100, numbers=100))
+    sink.open()
+    assert sink._execute("SELECT max(sequence) FROM records", ()) == [(len(MANY),)]
+
+
 def test_a_batch_does_not_read_what_its_feed_sent_before(sink: PostgresSink) -> None:
     sink.write([record(n, b"v", n) for n in range(1, 2000)])
     read = """SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables
         WHERE relname = 'records'"""
+    sink._no_repeats = False  # so that the numbers are looked up
     sink._begin()
     before = sink._execute(read, ())[0][0]
     sink._store([record(n, b"v", n) for n in range(2000, 3000)], [])

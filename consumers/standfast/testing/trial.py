@@ -135,8 +135,7 @@ class Trial:
         key, content = _bytes(r.key), _bytes(r.value)
         return records.Record(
             "trial", r.topic or self._topic, 0, offset, key, content, headers,
-            r.timestamp_ms or now, event_time, feed, sequence,
-            records.content_hash(key, content, headers),
+            r.timestamp_ms or now, event_time, feed, sequence, b"",
         )  # fmt: skip
 
 

@@ -107,6 +107,12 @@ def test_a_dead_letter_says_why_and_from_where_and_keeps_the_headers() -> None:
     ]
 
 
+def test_a_record_is_hashed_when_that_is_asked_for() -> None:
+    record = record_of(message([("n", b"1")]))
+    assert not record.digest
+    assert record.sha256 == record.digest == content_hash(b"k", b"v", [("n", b"1")])
+
+
 def test_hash_and_headers_stay_what_the_sinks_hold_already() -> None:
     measured = b"\xff" * 8 + bytes(7) + b"\2ab" + bytes(7) + b"\1n" + bytes(8)
     assert content_hash(None, b"ab", [("n", b"")]) == sha256(measured).digest()

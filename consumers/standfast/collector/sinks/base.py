@@ -64,6 +64,7 @@ class Sink(ABC):
         self.consumer, self.host, self.canary, self._create = consumer, host, canary, create
         self.new = False  # opened to read, and nothing was ever stored here: it has no rows
         self._pruned = 0.0
+        self._no_repeats = False  # the last batch had only new records
         self._upgrading: threading.Thread | None = None
         self._not_upgraded = ""
 
@@ -120,6 +121,12 @@ class Sink(ABC):
     @abstractmethod
     def _failure(self, error: Exception) -> Exception:
         """Return the Unavailable, TooSlow or Refused that stands for a driver's error."""
+
+    def _load_firsts(self, rows: Records) -> bool:
+        """Store the rows if the database itself ensures that no key and no feed's number is taken.
+        Else return False, with nothing stored. Raises Raced.
+        """
+        return False
 
     def _bounded(self) -> AbstractContextManager[None]:
         """Return a context for one transaction, which raises if that takes too long."""
@@ -258,7 +265,19 @@ class Sink(ABC):
 
     def _store(self, records: list[Record], canaries: list[Record]) -> Written:
         now = _now()
+        written = self._records(records, now) if records else Written()
+        if canaries:
+            self._canaries(canaries, now)
+        return written
+
+    def _records(self, records: list[Record], now: int) -> Written:
         hashes = self._hashes(records)
+        # Repeats come in runs, after a start or a resend. Between them, looking up each number
+        # would be a quarter of the work.
+        likely, self._no_repeats = self._no_repeats and not hashes, False
+        if likely and self._load_firsts(Records([(r, 0) for r in records], now, self.host)):
+            self._no_repeats = True
+            return Written(new=len(records))
         numbers = self._numbers([r for r in records if r.id not in hashes] if hashes else records)
         judged = judge(records, hashes, numbers, self._clashed(numbers))
         rows = Records(judged.rows, now, self.host)
@@ -267,8 +286,7 @@ class Sink(ABC):
             raise Raced("another collector is writing the same records")
         if odd := [(*columns(r), now, self.host) for r in judged.written.conflicts]:
             self._insert(schema.INSERT_CONFLICT, odd)
-        if canaries:
-            self._canaries(canaries, now)
+        self._no_repeats = judged.written == Written(new=len(records))
         return judged.written
 
     def _hashes(self, records: list[Record]) -> dict[Key, bytes]:

@@ -49,19 +49,20 @@ def judge(
     of each (feed, topic, sequence) of the batch that is stored as a first. `clashed`: the hashes of
     the other contents that are stored under these.
     """
-    stored, others = dict(hashes), set(clashed)
+    stored: dict[Key, bytes | Record] = dict(hashes)
+    others = set(clashed)
     known: dict[Number, Content | Record] = dict(numbers)
     result = Judged()
     written = result.written
     for record in batch:
         there = stored.get(key := record.id)
         if there is not None:
-            if bytes(there) == record.sha256:
+            if (there.sha256 if isinstance(there, Record) else bytes(there)) == record.sha256:
                 written.seen += 1
             else:
                 written.conflicts.append(record)
             continue
-        stored[key] = record.sha256
+        stored[key] = record
         repeat = 0
         if record.feed is not None and record.sequence is not None:
             number = record.feed, record.topic, record.sequence

@@ -38,6 +38,11 @@ MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at 
 FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
     SELECT sequence, key, value, headers::text FROM records
     WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
+# Whether a number that is taken fails a COPY: somebody may have replaced the index, or partitioned
+# the table.
+ONCE_PER_NUMBER = """SELECT 1 FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
+    WHERE indexrelid = to_regclass('records_of_feed') AND indrelid = 'records'::regclass
+    AND indisunique AND indisvalid AND indnkeyatts = 3 AND NOT relhassubclass"""
 # A commit waits at least for the disks. Only remote_apply waits for more, and stays.
 COMMIT = """SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') <> 'remote_apply'; COMMIT"""
@@ -219,6 +224,16 @@ class PostgresSink(Sink):
             if not (many and self._copied(cursor, rows)):
                 cursor.executemany(_numbered(query), rows)  # libpq's pipeline: one round trip
             return cursor.rowcount
+
+    def _load_firsts(self, rows: Records) -> bool:
+        assert self._connection is not None
+        if len(rows) < COPY_FROM or not self._execute(ONCE_PER_NUMBER, ()):
+            return False
+        with self._connection.cursor() as cursor:
+            copied = self._copied(cursor, rows)
+            if copied and cursor.rowcount != len(rows):
+                raise Raced(f"{self.name}: a trigger left records out")
+            return copied
 
     def _copied(self, cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
         """Store the rows by COPY. Returns False, with nothing stored, if INSERT must decide: COPY

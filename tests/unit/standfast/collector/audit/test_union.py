@@ -97,7 +97,7 @@ def test_nothing_stored_is_all_missing() -> None:
 
 def test_the_tally_has_ranges_by_place_and_by_feed(tmp_path: Path) -> None:
     conflict = sent((1, 2))[0]
-    conflict.value, conflict.sha256 = b"changed", b"x" * 32
+    conflict.value, conflict.digest = b"changed", b"x" * 32
     found = host(tmp_path / "h.db", [*sent((0, 1), (1, 2), (5, 3), (6, 3)), record(7), conflict])
     (place,) = found["partitions"]
     assert place["offsets"] == [[0, 1], [5, 7]]

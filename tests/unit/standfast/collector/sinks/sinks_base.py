@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from standfast.records import Record, content_hash
+from standfast.records import Record
 
 VERSION_1 = (Path(__file__).parent / "sink_version_1.sql").read_text()
 
@@ -52,8 +52,7 @@ def version_1(types: dict[str, str], mark: str) -> Iterable[tuple[str, tuple[Any
 def record(offset: int, value: bytes = b"v", sequence: int | None = None, **more: object) -> Record:
     feed = None if sequence is None else "feed-1"
     made = Record("id-1", "trades", 0, offset, b"k", value, [], 1, None, feed, sequence, b"")
-    made = replace(made, **more)  # type: ignore[arg-type]
-    return replace(made, sha256=content_hash(made.key, made.value, made.headers))
+    return replace(made, **more)  # type: ignore[arg-type]
 
 
 def forwarded(offset: int, desk: bytes, event_time: int = 5) -> Record:
