@@ -12,7 +12,7 @@ OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-lab \
   release-check test-long test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
-  bench bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-rest bench-deploy bench-failover bench-growth
+  bench bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-rest bench-deploy bench-failover bench-growth bench-stand-ins
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -178,7 +178,7 @@ audit-deps: .venv/.whole build/tools/.whole ## has a Python package that is inst
 parts: .venv/.whole build/tools/.whole ## every jar and Python package with its checksum, as a CycloneDX list for your scanner
 	@$(VENV)python -m standfastctl.archives.parts
 
-bench: bench-deploy bench-failover bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-growth ## all of them: hours
+bench: bench-deploy bench-failover bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-growth bench-stand-ins ## all of them: hours
 	@$(MAKE) --no-print-directory lab-up deploy bench-rest INVENTORY=inventory/lab.yml
 
 bench-deploy: setup dist build/ansible/.whole ## a first deploy, a second and a change, against Ansible, Mitogen and the floor
@@ -189,6 +189,9 @@ bench-failover: setup dist ## each rung 20 times: ZooKeeper, KRaft, no TLS, Kafk
 
 bench-growth: setup dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"
 	@$(VENV)python -m bench.growth $(WITH)
+
+bench-stand-ins: setup dist ## the control node's CPU and memory with 12 and 30 hosts, of which three are real
+	@$(VENV)python -m bench.stand_ins $(WITH)
 
 bench-intake: setup dist ## records a second and their latency: TLS, flushing, settings; best with no lab up
 	@$(VENV)python -m bench.intake $(WITH)

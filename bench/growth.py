@@ -102,7 +102,7 @@ def grow(
             if " is stale" in site.said:
                 site.run("fab", "roll", "--yes")
             more_records = FEW if size <= FILLED else 10  # an audit of an empty log ends with 1
-            sent = _fill(site, sent, size if what == "records" else sent + more_records)
+            sent = fill(site, sent, size if what == "records" else sent + more_records)
             gate = shlex.join(["python3", "-c", GATE, site.cluster.zookeeper_connect])
             commands: dict[str, Callable[[], object]] = {
                 "a deploy that changes nothing": site.deploy,
@@ -133,7 +133,7 @@ def _refill(site: Site, gone: int) -> None:
         raise OSError(f"the refill did not bring the {gone:,} records that were taken out")
 
 
-def _fill(site: Site, there: int, wanted: int) -> int:
+def fill(site: Site, there: int, wanted: int) -> int:
     """Send records to all partitions in turn, and wait until so many are stored. Returns that."""
     cluster, topics = site.cluster, site.cluster.consumers["collector"].topics
     places = [(name, n) for name in topics for n in range(cluster.topics[name].partitions)]
@@ -158,7 +158,7 @@ def _measure(
     """Whether the command ended well each time."""
     try:
         for _ in range(rounds):
-            contest.turn(found, name, partial(_watched, site, command), label)
+            contest.turn(found, name, partial(watched, site, command), label)
             if found[name]["s"][-1] > SLOW:
                 break
     except TimeoutExpired as error:
@@ -170,7 +170,7 @@ def _measure(
     return "s" in found[name]
 
 
-def _watched(site: Site, command: Callable[[], object]) -> Figures:
+def watched(site: Site, command: Callable[[], object]) -> Figures:
     """Its seconds, and the memory of its largest process: here, and on a host."""
     plan, over, most = site.lab.plan, threading.Event(), {"here, MiB": 0.0, "on a host, MiB": 0.0}
     logged_in = [
