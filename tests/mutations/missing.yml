@@ -38,8 +38,11 @@ consumers/standfast/common/servers/stretches.py:
       becomes: return
 
 consumers/standfast/collector/audit/audit.py:
-  tests: [standfast/collector/audit/test_audit, standfast/collector/audit/test_missed]
+  tests: [standfast/collector/audit/test_audit, standfast/collector/audit/test_missed, standfast/collector/audit/test_many]
   without:
+    - why: A partition whose readers are held back is searched for a transaction.
+      text: if highs[place] > span.end
+      becomes: if False
     - why: What the group has not stored yet is late, not missing.
       text: max(0, committed[p])) for p in places}
       becomes: ends[p]) for p in places}

@@ -165,24 +165,28 @@ consumers/standfast/collector/sinks/sqlite.py:
       text: 'connection.execute("PRAGMA synchronous = FULL")'
       becomes: 'connection.execute("PRAGMA synchronous = OFF")'
 
+consumers/standfast/collector/sinks/copying.py:
+  tests: [../servers/test_postgresql]
+  without:
+    - why: COPY writes no number into a column that would misread it.
+      text: cursor.description or ()] != TYPES
+      becomes: cursor.description or ()] == []
+    - why: Numbers go unchecked only where an index refuses one that is taken.
+      text: or not cursor.execute(ONCE_PER_NUMBER).fetchall()
+      becomes: ''
+    - why: A record that a trigger left out of a COPY does not count as stored.
+      text: cursor.rowcount != len(rows)
+      becomes: 'False'
+    - why: What COPY does not take is no dead letter for that.
+      text: cursor.execute("ROLLBACK TO copying")
+      becomes: raise
+
 consumers/standfast/collector/sinks/postgresql.py:
   tests: [../servers/test_postgresql]
   without:
     - why: What is committed is on the database's disk.
       text: set_config('synchronous_commit', 'on', true)
       becomes: set_config('synchronous_commit', 'off', true)
-    - why: COPY writes no number into a column that would misread it.
-      text: cursor.description or ()] != TYPES
-      becomes: cursor.description or ()] == []
-    - why: Numbers go unchecked only where an index refuses one that is taken.
-      text: or not self._execute(ONCE_PER_NUMBER, ())
-      becomes: ''
-    - why: A record that a trigger left out of a COPY does not count as stored.
-      text: if copied and cursor.rowcount != len(rows)
-      becomes: if False
-    - why: What COPY does not take is no dead letter for that.
-      text: self._execute("ROLLBACK TO copying", ())
-      becomes: raise
     - why: A good batch that met a deadlock is judged again.
       text: return Raced(said)
       becomes: return Refused(said)

@@ -16,7 +16,7 @@ import pytest
 
 from standfast.__main__ import main
 from standfast.collector.collect.try_sink import attempt
-from standfast.collector.sinks import postgresql, schema
+from standfast.collector.sinks import copying, postgresql, schema
 from standfast.collector.sinks.base import Raced, Refused, TooSlow, Unavailable
 from standfast.collector.sinks.judging import Written
 from standfast.collector.sinks.postgresql import PostgresSink
@@ -190,7 +190,7 @@ def test_a_record_that_a_trigger_refuses_is_at_fault_and_the_sink_is_not(
     assert sink.takes(record(99, b"bad"))
 
 
-MANY = [record(n, b"%d" % n, n) for n in range(1, postgresql.COPY_FROM + 1)]
+MANY = [record(n, b"%d" % n, n) for n in range(1, copying.COPY_FROM + 1)]
 HOW = "ALTER TABLE records ADD COLUMN how TEXT DEFAULT split_part(current_query(), ' ', 1)"
 
 

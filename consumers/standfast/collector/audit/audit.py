@@ -23,12 +23,12 @@ from standfast.collector.sinks.base import Unavailable
 from standfast.common.servers.leaders import require_agreement
 from standfast.common.servers.topic_log import (
     ANSWER,
-    AT_ONCE,
     EARLIEST,
     LATEST,
     PAUSE,
     following,
     offsets_at,
+    offsets_by,
     partitions,
 )
 from standfast.errors import Failure
@@ -119,14 +119,9 @@ def _compacted(config: Config, topics: Sequence[str]) -> set[str]:
 def _spans(
     consumer: Consumer, topics: Sequence[str], since: int | None, until: int | None
 ) -> dict[Place, Span]:
-    from confluent_kafka import TopicPartition
-
     known = {t: of.partitions for t, of in consumer.list_topics(timeout=ANSWER).topics.items()}
     places = [(t, n) for t in topics for n in sorted(known.get(t) or partitions(consumer, t))]
-    committed: dict[Place, int] = {}
-    for first in range(0, len(places), AT_ONCE):
-        asked = [TopicPartition(*place) for place in places[first : first + AT_ONCE]]
-        committed |= {(p.topic, p.partition): p.offset for p in consumer.committed(asked, ANSWER)}
+    committed = offsets_by(consumer.committed, places)
     low, high = (offsets_at(consumer, places, side) for side in (EARLIEST, LATEST))
 
     def at(time_ms: int) -> dict[Place, int]:

@@ -10,11 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from standfast.collector.audit.refill import beside, logged
 from standfast.common.servers.stretches import Stretches
-from standfast.common.servers.topic_log import (
-    EARLIEST,
-    LATEST,
-    offsets_at,
-)
+from standfast.common.servers.topic_log import EARLIEST, LATEST, offsets_at
 from standfast.ranges import Ranges
 from standfast.records import Place, record_of
 

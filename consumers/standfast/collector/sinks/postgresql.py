@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from standfast.collector.sinks import schema
+from standfast.collector.sinks import copying, schema
 from standfast.collector.sinks.base import Raced, Refused, Sink, TooSlow, Unavailable
 from standfast.errors import UserError
 
@@ -29,20 +29,12 @@ LET_GO = (
 )
 # A reader holds its snapshot while it waits for Kafka, and locks no record.
 IDLE_WRITER, IDLE_READER = "10s", "0"
-COPY_FROM = 50  # records; fewer are not worth the round trips that COPY adds
-TEXT, INT, BYTES = 25, 20, 17  # PostgreSQL's numbers of the types; below, those of schema.RECORD
-TYPES = [TEXT, TEXT, INT, INT, BYTES, BYTES, TEXT, INT, INT, TEXT, INT, BYTES, INT, TEXT, INT]
 MAKE_TABLES_LOCK = 7_130_511  # an advisory lock: three collectors may start at once
 # One look into the index for each number. With `sequence = ANY (…)`, and a feed that its statistics
 # do not know yet, the planner reads all records of that feed for each batch. LIMIT forbids that.
 FIRST_OF_FEED = """SELECT found.* FROM unnest(?::bigint[]) AS wanted, LATERAL (
     SELECT sequence, key, value, headers::text FROM records
     WHERE feed = ? AND topic = ? AND repeat = 0 AND sequence = wanted LIMIT 1) AS found"""
-# Whether a number that is taken fails a COPY: somebody may have replaced the index, or partitioned
-# the table.
-ONCE_PER_NUMBER = """SELECT 1 FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
-    WHERE indexrelid = to_regclass('records_of_feed') AND indrelid = 'records'::regclass
-    AND indisunique AND indisvalid AND indnkeyatts = 3 AND NOT relhassubclass"""
 # A commit waits at least for the disks. Only remote_apply waits for more, and stays.
 COMMIT = """SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') <> 'remote_apply'; COMMIT"""
@@ -220,43 +212,13 @@ class PostgresSink(Sink):
     def _insert(self, query: str, rows: list[Row] | Records) -> int:
         assert self._connection is not None
         with self._connection.cursor() as cursor:
-            many = query == schema.INSERT_RECORD and len(rows) >= COPY_FROM
-            if not (many and self._copied(cursor, rows)):
+            if not (query == schema.INSERT_RECORD and copying.copied(cursor, rows)):
                 cursor.executemany(_numbered(query), rows)  # libpq's pipeline: one round trip
             return cursor.rowcount
 
     def _load_firsts(self, rows: Records) -> bool:
         assert self._connection is not None
-        if len(rows) < COPY_FROM or not self._execute(ONCE_PER_NUMBER, ()):
-            return False
-        with self._connection.cursor() as cursor:
-            copied = self._copied(cursor, rows)
-            if copied and cursor.rowcount != len(rows):
-                raise Raced(f"{self.name}: a trigger left records out")
-            return copied
-
-    def _copied(self, cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
-        """Store the rows by COPY. Returns False, with nothing stored, if INSERT must decide: COPY
-        fails on a key that another collector has just stored, and on row security.
-        """
-        import psycopg
-
-        # A binary row would be misread where somebody gave a column another type.
-        cursor.execute(f"SELECT {schema.RECORD} FROM records LIMIT 0")
-        if [column.type_code for column in cursor.description or ()] != TYPES:
-            return False
-        self._execute("SAVEPOINT copying", ())
-        try:
-            with cursor.copy(f"COPY records ({schema.RECORD}) FROM STDIN (FORMAT binary)") as copy:
-                copy.set_types(TYPES)
-                for row in rows:
-                    copy.write_row(row)
-        except psycopg.OperationalError:
-            raise  # the server's trouble: INSERT would meet the same
-        except psycopg.DatabaseError:
-            self._execute("ROLLBACK TO copying", ())
-            return False
-        return True
+        return copying.copied_as_firsts(self._connection, rows)
 
     def _first_of_feed(self, feed: str, topic: str, sequences: list[int]) -> Iterable[Row]:
         array = f"{{{','.join(map(str, sequences))}}}"  # as text: the driver checks each list item

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -64,8 +64,16 @@ def watermarks(consumer: Consumer, topic: str, numbers: Sequence[int], side: int
 
 def offsets_at(consumer: Consumer, places: Sequence[Place], when: int) -> dict[Place, int]:
     """Return each partition's first offset (`when` EARLIEST), its end (LATEST), or its first offset
-    stored at `when` (Unix ms) or later, which is negative if there is none. A leader gets one
-    request for many partitions. Raises KafkaException if the brokers fail for SILENCE seconds.
+    stored at `when` (Unix ms) or later, which is negative if there is none. Raises as `offsets_by`.
+    """
+    return offsets_by(consumer.offsets_for_times, places, when)
+
+
+def offsets_by(
+    question: Callable[..., list[TopicPartition]], places: Sequence[Place], when: int = LATEST
+) -> dict[Place, int]:
+    """Return the offsets that a consumer's method tells, with one request to a broker for many
+    partitions. Raises KafkaException if the brokers fail for SILENCE seconds.
     """
     from confluent_kafka import KafkaException, TopicPartition
 
@@ -74,7 +82,7 @@ def offsets_at(consumer: Consumer, places: Sequence[Place], when: int) -> dict[P
         asked = [TopicPartition(*place, when) for place in places[start : start + AT_ONCE]]
         for _ in turns(SILENCE, PAUSE):
             try:
-                answers = consumer.offsets_for_times(asked, timeout=ANSWER)
+                answers = question(asked, timeout=ANSWER)
                 error = next((place.error for place in answers if place.error), None)
             except KafkaException as failed:
                 error = failed.args[0]

@@ -17,6 +17,7 @@ from standfast.collector.audit.together import Audit, together
 from standfast.collector.collect.config import Config, reader
 from standfast.common.servers import stretches
 from standfast.common.servers.stretches import Stretches
+from standfast.common.servers.topic_log import offsets_at
 from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.tasks.audit import screen
@@ -135,6 +136,28 @@ def test_a_stray_row_is_not_excused_by_what_is_written_during_the_audit(
     change(of, """UPDATE records SET "offset" = 3 WHERE value = CAST('two 0 2' AS BLOB)""")
     monkeypatch.setattr(compare, "Stretches", meanwhile)
     assert [p.stray.text() for p in audited(of).partitions if p.stray] == ["3"]
+
+
+def test_only_a_partition_whose_readers_are_held_back_is_searched_for_a_transaction(
+    of: Config, kafka: Kafka, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The broker inside has no stable offset: one partition's end grows only for `peek`."""
+    levels: dict[Any, str] = {}
+
+    def noted(config: Config, isolation: str = "read_committed") -> Any:
+        levels[consumer := reader(config, isolation)] = isolation
+        return consumer
+
+    def ends(consumer: Any, places: Any, when: int) -> Any:
+        if levels[consumer] == "read_committed":
+            return offsets_at(consumer, places, when)
+        kafka.send("two", b"late", partition=0)
+        return offsets_at(consumer, places, when) | {("two", 1): 9}
+
+    monkeypatch.setattr(audit, "reader", noted)
+    monkeypatch.setattr(audit, "offsets_at", ends)
+    monkeypatch.setattr(audit, "opened", lambda *_: {"offset": 3, "since": None, "behind": 6})
+    assert [(p.topic, p.number) for p in audited(of).partitions if not p.good] == [("two", 1)]
 
 
 def test_the_times_of_all_holes_are_read_together(
