@@ -157,11 +157,6 @@ def _relay(spool: Path, bootstrap: list[str], up: bool = False) -> Iterator[tupl
         yield relay.pid, port
 
 
-def _cpu_seconds(pid: int) -> float:
-    user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
-
-
 def _post(pid: int, port: int, requests: int, clients: int, up: bool) -> Figures:
     """Post batches, each with a key of its own. With the cluster `up`, wait until it has them."""
     value = {"price": "12.50", "quantity": 300, "note": ""}
@@ -190,13 +185,13 @@ def _post(pid: int, port: int, requests: int, clients: int, up: bool) -> Figures
             (state,) = ask(to, "GET", "/status")["spools"]
         return bool(state["acknowledged"] == state["spooled"])
 
-    began, cpu = time.monotonic(), _cpu_seconds(pid)
+    began, cpu = time.monotonic(), contest.cpu_seconds(pid)
     with ThreadPoolExecutor(clients) as pool:
         times = [ms for own in pool.map(client, range(clients)) for ms in own]
     if up:
         wait_until(drained, LONG, "the relay's acknowledgements", every=0.02)
     rate = requests * BATCH / (time.monotonic() - began)
-    used = 1e6 * (_cpu_seconds(pid) - cpu) / (requests * BATCH)
+    used = 1e6 * (contest.cpu_seconds(pid) - cpu) / (requests * BATCH)
     return {RATE: rate, "a request's median, ms": median(times), CPU: used}
 
 
