@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from standfastctl.cluster.files.layout import BIN, PROFILE, ROLLS, RUN, SETS
 
 PREAMBLE = f"PATH={BIN}:$PATH && umask 022"
+# A plain `sync` would also flush the broker's disk, and acknowledgements would wait behind it.
+SYNC = f"sync -f {SETS}"
 
 
 def link(service: str, fingerprint: str, name: str) -> str:
@@ -23,7 +25,7 @@ def restart(service: str, unit: str, fingerprint: str) -> str:
         f"test -d {SETS}/{service}/{fingerprint}",
         f"rm -f {RUN}/{service}/applied",
         link(service, fingerprint, "current"),
-        "sync",
+        SYNC,
         "systemctl daemon-reload",
         f"systemctl reset-failed {unit}",
         f"systemctl restart --no-block {unit}",
@@ -38,14 +40,14 @@ def applied(service: str, fingerprint: str) -> str:
         link(service, fingerprint, "current"),
         f"echo {fingerprint} > {note}.new",
         f"mv {note}.new {note}",
-        "sync",
+        SYNC,
         "systemctl daemon-reload",
     )
 
 
 def good(service: str, fingerprint: str) -> str:
     """Mark a set as good: the service was healthy with it, and a failed step returns to it."""
-    return sh(link(service, fingerprint, "good"), "sync")
+    return sh(link(service, fingerprint, "good"), SYNC)
 
 
 def note(entry: Mapping[str, object], sentence: str) -> str:
