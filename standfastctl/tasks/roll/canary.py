@@ -7,6 +7,7 @@ replica.lag.time.max.ms, while no write is acknowledged.
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 from standfast.deadlines import stretched
 from standfast.host.probe.canary import PATIENCE, SETTINGS
@@ -15,6 +16,9 @@ from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.roll import gates
+
+if TYPE_CHECKING:
+    from confluent_kafka import Producer
 
 
 def unacknowledged(cluster: Cluster, seen: Snapshot, host: str) -> list[Finding]:
@@ -26,17 +30,23 @@ def unacknowledged(cluster: Cluster, seen: Snapshot, host: str) -> list[Finding]
     led = [n for n, p in enumerate(topic.partitions if topic else ()) if p.leader == broker]
     if not led or gates.brokers(cluster, seen, but=cluster.hosts[host]):
         return []
-    errors: list[object] = []
-    producer, seconds = connect.producer(cluster, SETTINGS), stretched(PATIENCE)
-    producer.produce(
-        cluster.canary.name,
-        key=f"roll-{time.time():.0f}",
-        partition=led[0],
-        on_delivery=lambda error, _: errors.append(error),
-    )
-    producer.flush(seconds)
-    if errors and errors[0] is None:
+    producer = connect.producer(cluster, SETTINGS)
+    if not (found := send(producer, cluster.canary.name, led[0], stretched(PATIENCE))):
         return []
-    found = str(errors[0]) if errors else f"none within {seconds:.0f} s"
     where = f"journalctl -u kafka.service on {host}, and on its followers"
     return [Finding(f"broker {broker}", "a canary's acknowledgement", found, where)]
+
+
+def send(producer: Producer, topic: str, partition: int, seconds: float) -> str:
+    """Send one canary, and wait `seconds` at most. Return why it is not acknowledged, or ""."""
+    errors: list[object] = []
+    producer.produce(
+        topic,
+        key=f"roll-{time.time():.0f}",
+        partition=partition,
+        on_delivery=lambda error, _: errors.append(error),
+    )
+    producer.flush(max(0.0, seconds))  # librdkafka waits for ever at -1
+    if not errors:
+        return f"none within {seconds:.0f} s"
+    return "" if errors[0] is None else str(errors[0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
 
 from standfast.common.servers.ask_kafka import words
 from standfast.deadlines import CONNECT, answering, stretched
@@ -10,6 +11,9 @@ from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import TopicsSeen
 from standfastctl.errors import CommandError
+
+if TYPE_CHECKING:
+    from confluent_kafka.admin import AdminClient
 
 
 class Declined(CommandError):
@@ -46,8 +50,8 @@ def _alter(cluster: Cluster, kind: str, name: str, settings: Mapping[str, str | 
 
 
 def elect_preferred(cluster: Cluster, topics: TopicsSeen) -> None:
-    """Elect the preferred leaders that are in sync and do not lead. Errors are ignored: Kafka does
-    the same by itself within leader.imbalance.check.interval.seconds.
+    """Elect the preferred leaders that are in sync and do not lead. Errors are ignored: each
+    broker's probe does the same within 15 s.
     """
     astray = [
         (topic.name, number)
@@ -56,15 +60,14 @@ def elect_preferred(cluster: Cluster, topics: TopicsSeen) -> None:
         if p.replicas and p.leader != p.replicas[0] and p.replicas[0] in p.isr
     ]
     if astray:
-        elect(cluster, astray)
+        elect(connect.admin(cluster), astray)
 
 
-def elect(cluster: Cluster, partitions: Iterable[tuple[str, int]]) -> None:
+def elect(admin: AdminClient, partitions: Iterable[tuple[str, int]]) -> None:
     """As elect_preferred, for these partitions: each a topic and a number."""
     from confluent_kafka import ElectionType, KafkaException, TopicPartition
 
     astray = [TopicPartition(topic, number) for topic, number in partitions]
-    admin = connect.admin(cluster)
     try:
         # No request_timeout: confluent-kafka 2.16 fails on it with a SystemError.
         admin.elect_leaders(ElectionType.PREFERRED, astray).result(stretched(CONNECT))

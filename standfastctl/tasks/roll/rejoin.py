@@ -1,43 +1,127 @@
-"""Follow a restarting broker through another broker's metadata, between two checks of a roll.
+"""Follow a restarting broker through another broker's metadata, and hand its leaderships back.
 
-This decides nothing: it only tells when the gates are worth checking. One request costs the cluster
+This decides nothing: the gates judge the result. A request on an open connection costs the cluster
 far less than a check, so it can be made often.
 """
 
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 
+from standfast.common.protocol import requests
 from standfast.common.servers import questions
+from standfast.common.servers.questions import Partition
+from standfast.deadlines import stretched
+from standfast.host.probe.canary import SETTINGS
+from standfastctl import connect
 from standfastctl.cluster.model import Cluster
+from standfastctl.tasks.roll.canary import send
 from standfastctl.tasks.roll.dynamic import elect
 
 PAUSE = 0.1  # seconds between two requests, at least
+HAND_BACK = 20.0  # seconds for all steps of a hand-back
+# Canaries after the first step, and after each later one. They go one by one, so they take as long
+# as the broker is slow.
+WARM_UP, SETTLE = 30, 5
+
+TopicPartition = tuple[str, int]
 
 
 def rejoined(cluster: Cluster, host: str, seconds: float, stopping: bool) -> bool:
-    """Wait `seconds` at most until the host's broker is in sync, and has the leaderships that it is
-    preferred for; elect those. Return whether it came to that. If it is `stopping`, it must first
-    be seen out of sync.
+    """Wait `seconds` at most until the host's broker is in every ISR, and return whether it came to
+    that. If it is `stopping`, it must first be seen out of all.
     """
     until, number = time.monotonic() + seconds, cluster.hosts[host].broker_id
-    others = [cluster.brokers[name] for name in cluster.there(cluster.hosts) if name != host]
-    elected = False
-    while others and (asked := time.monotonic()) < until:
+    connection = questions.Kept()
+    while (asked := time.monotonic()) < until:
         with suppress(OSError):
-            if not stopping:  # a refused connection costs nobody a handshake
-                questions.kafka_metadata(cluster.brokers[host], seconds)
-            found = questions.kafka_partitions(others[0], seconds)
-            held = {name: p for name, p in found.items() if number in p.replicas}
-            astray = [n for n, p in held.items() if p.replicas[0] == number != p.leader]
-            if any(number not in p.isr for p in held.values()):
-                stopping = stopping and any(number in p.isr for p in held.values())
-            elif not stopping and not astray:
+            in_isr = [number in p.isr for p in _held(cluster, host, connection, seconds).values()]
+            if not all(in_isr):
+                stopping = stopping and any(in_isr)
+            elif not stopping:
                 return True
-            elif not stopping and not elected:
-                elect(cluster, [(t, int(n)) for t, _, n in (of.rpartition("-") for of in astray)])
-                elected = True
-                continue
         time.sleep(max(PAUSE, time.monotonic() - asked))  # many partitions make a long answer
     return False
+
+
+class HandBack:
+    """Elects a restarted broker wherever it is preferred and in sync, in steps.
+
+    A new JVM takes seconds over its first requests as a leader, and its followers have yet to
+    connect. The canary's partition bears that alone. No step follows an unacknowledged canary.
+    """
+
+    def __init__(self, cluster: Cluster, host: str) -> None:
+        self._cluster, self._host, self._connection = cluster, host, questions.Kept()
+        self._begun = False
+
+    def once(self) -> float:
+        """Take the steps, for HAND_BACK seconds at most, unless an earlier call has taken any.
+        Return the seconds that they took.
+        """
+        if self._begun:
+            return 0.0
+        began = time.monotonic()
+        with suppress(OSError):
+            self._run(began + stretched(HAND_BACK))
+        return time.monotonic() - began if self._begun else 0.0
+
+    def _run(self, until: float) -> None:
+        cluster, number = self._cluster, self._cluster.hosts[self._host].broker_id
+
+        def preferred() -> dict[TopicPartition, bool]:
+            """Whether it leads, by partition."""
+            held = _held(
+                cluster, self._host, self._connection, max(PAUSE, until - time.monotonic())
+            )
+            return {
+                at: p.leader == number for at, p in held.items() if p.replicas[0] == number in p.isr
+            }
+
+        if all((leads := preferred()).values()):
+            return
+        self._begun = True
+        canary = [at for at in leads if at[0] == cluster.canary.name][:1]
+        admin = connect.admin(cluster)
+        producer = connect.producer(cluster, SETTINGS | {"retry.backoff.ms": "50"})
+
+        def written(count: int) -> bool:
+            return not any(send(producer, *at, until - time.monotonic()) for at in canary * count)
+
+        for step in _steps(canary, [at for at, led in leads.items() if not led]):
+            elect(admin, step)
+            while not all(led for at, led in preferred().items() if at in step):
+                # A follower adds a partition only when its fetch returns: a canary makes it.
+                if time.monotonic() > until or not written(1):
+                    return
+                time.sleep(PAUSE)
+            if not written(WARM_UP if step == canary else SETTLE):
+                return
+
+
+def _steps(
+    canary: list[TopicPartition], astray: list[TopicPartition]
+) -> Iterator[list[TopicPartition]]:
+    """Yield the canary's partition, then one more, two, four and so on. Kafka's own topics come
+    last: a coordinator reads its whole partition, and its groups connect anew.
+    """
+    left = sorted(set(astray) - set(canary), key=lambda at: (at[0].startswith("__"), at))
+    if canary:
+        yield canary
+    for power in range(len(left).bit_length()):
+        yield left[2**power - 1 : 2 ** (power + 1) - 1]
+
+
+def _held(
+    cluster: Cluster, host: str, connection: questions.Kept, seconds: float
+) -> dict[TopicPartition, Partition]:
+    """Ask another broker for the partitions with a replica on `host`. Raises OSError."""
+    others = [cluster.brokers[name] for name in cluster.there(cluster.hosts) if name != host]
+    if not others:
+        raise ConnectionError("no other broker is running")
+    answer = connection.kafka_answer(others[0], requests.metadata(True), stretched(seconds))
+    named = ((name.rpartition("-"), p) for name, p in questions.parse_metadata(answer)[1].items())
+    number = cluster.hosts[host].broker_id
+    return {(topic, int(n)): p for (topic, _, n), p in named if number in p.replicas}

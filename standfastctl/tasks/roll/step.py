@@ -31,7 +31,7 @@ from standfastctl.queries import ask
 from standfastctl.tasks.roll.canary import unacknowledged
 from standfastctl.tasks.roll.dynamic import Declined, alter, elect_preferred
 from standfastctl.tasks.roll.journal import Journal
-from standfastctl.tasks.roll.rejoin import rejoined
+from standfastctl.tasks.roll.rejoin import HandBack, rejoined
 from standfastctl.tasks.roll.screen import QUICK, View
 
 GONE = 30.0  # seconds without an answer over SSH, after which a host is taken for dead
@@ -179,6 +179,7 @@ class Stepper:
         first: Snapshot | None = None  # a snapshot of the new process, to measure consumers by
         alone, around = ASKED.get(step.service, (AROUND, AROUND))
         parts, twice = around, step.service in self.cluster.consumers
+        hand_back = HandBack(self.cluster, step.host)
         while True:
             looked = time.monotonic()
             seen = self.look_at(step.host, parts)
@@ -207,6 +208,7 @@ class Stepper:
             if row and twice and first:  # one move may have ended at a record that it fails on
                 first, twice = replace(first, groups=seen.groups), False
             if not own and rest and step.service == "kafka":
+                began += hand_back.once() if gates.led(self.cluster, seen.topics) else 0
                 elect_preferred(self.cluster, seen.topics)
             lacks = [*own, *rest]
             more = f"{wanted - row} more health check{'s' * (wanted - row > 1)}"
@@ -228,6 +230,7 @@ class Stepper:
             if own and step.service != "kafka":
                 self.listens(step)
             elif own and self.rejoined(step):
+                began += hand_back.once()  # before the next look, which takes CPU from the broker
                 parts = around
             time.sleep(max(0.0, EVERY - (time.monotonic() - looked)))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from operator import length_hint
 from types import SimpleNamespace
 
 import pytest
@@ -19,6 +20,7 @@ from standfastctl.tasks.roll.screen import View
 from standfastctl.tasks.roll.step import Stepper, Stopped, Unwell
 from tests.unit import snapshots_base as captured
 from tests.unit import verify_base
+from tests.unit.clock_base import Clock
 
 LAB = verify_base.lab()
 STEP = Due("kafka1", "kafka", "kafka.service", "restart", "new", "old")
@@ -133,6 +135,31 @@ def test_a_broker_that_acknowledges_no_write_is_not_well(monkeypatch, canaries, 
 def test_a_broker_that_was_down_must_acknowledge_a_write_too(monkeypatch, canaries):
     canaries.append([LOST])
     assert settled(monkeypatch, replace(DONE, down=True)).findings == [LOST]
+
+
+@pytest.mark.parametrize("seen_by", ["metadata", "a look"])
+def test_a_broker_is_elected_in_steps_first_and_their_time_is_not_held_against_it(
+    monkeypatch, seen_by
+):
+    well, events = captured.seen("healthy"), []
+    looks = iter([replace(well, brokers={})] * (seen_by == "metadata") + [well] * 4)
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(golive, "time", clock := Clock())
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: next(looks))
+    monkeypatch.setattr(golive, "rejoined", lambda *_: True)
+    monkeypatch.setattr(golive.gates, "led", lambda *_: [] if "rest" in events else [LOST])
+    monkeypatch.setattr(golive, "elect_preferred", lambda *_: events.append("rest"))
+
+    def once(_):
+        seconds = 0 if events else 20
+        events.append(f"{seconds} s of steps, with {length_hint(looks)} looks left")
+        clock.sleep(seconds)
+        return seconds
+
+    monkeypatch.setattr(golive.HandBack, "once", once)
+    Stepper(LAB, {}, 10.0, Journal(LAB), View({})).settle(DONE)
+    assert events[0] == f"20 s of steps, with {4 if seen_by == 'metadata' else 3} looks left"
+    assert events[-1] == "rest"
 
 
 def test_a_process_that_crashed_must_outlast_the_probes_patience(monkeypatch):

@@ -76,6 +76,7 @@ def rolled(monkeypatch, capfd):
         monkeypatch.setattr(step.Stepper, "look_at", stream.look)
         monkeypatch.setattr(step.gates, "runs", lambda *_: [])
         monkeypatch.setattr(step, "rejoined", lambda *_: True)
+        monkeypatch.setattr(step.HandBack, "once", lambda _: 0.0)
         monkeypatch.setattr(step, "unacknowledged", lambda *_: [])
         monkeypatch.setattr(step, "elect_preferred", lambda *_: None)
         monkeypatch.setattr(roll, "old", lambda *_: {})
