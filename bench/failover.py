@@ -5,7 +5,7 @@
     python -m bench.failover --with kraft --rounds 1 --only machine --deaths 20 --session 5000
 
 Each contestant has a lab of three hosts and two witnesses, which is off while another has its turn.
-In a turn it goes down the ladder several times under a stream, and rolls its brokers once.
+In a turn it goes down the ladder several times under a stream, and rolls one broker each time.
 """
 
 from __future__ import annotations

@@ -23,6 +23,7 @@ from standfastctl.drills.judge import evidence
 from standfastctl.drills.outside import outside
 from standfastctl.drills.stream import Stream
 from standfastctl.drills.wait import LONG, now, wait_until
+from standfastctl.tasks.roll import journal
 
 OURS, PLAIN, DEFAULTS = "Standfast", "Standfast without TLS", "Kafka's defaults, without TLS"
 KRAFT = "Standfast on KRaft"
@@ -38,11 +39,11 @@ RUNGS = {
     "machine": "the controller's machine dies silently",
     "second": "a second machine dies",
     "all": "all three boot, from when sshd answers",
-    "roll": "a roll of the brokers",
+    "roll": "a broker's restart in a roll",
 }
 SINGLE = ("consumer", "broker", "controller", "hung", "hung-controller", "hung-leader", "host")
 DESCENT = ("machine", "second", "all")  # each needs those before it
-RATE, ROLL_RATE = 100, 500  # records a second
+RATE = 100  # records a second
 UNDER_WAY = 300  # milliseconds after a fault in which an answer from before it may still arrive
 # The settings of servers and clients that say how soon somebody is given up, or tried again.
 TIMING = (
@@ -73,6 +74,7 @@ class Turn:
     def __init__(self, name: str, site: Site, found: dict[str, Rounds]) -> None:
         self.name, self.site, self.found = name, site, found
         self.cluster, self.alive = site.cluster, list(site.cluster.hosts)
+        self.pending: list[str] = []  # the hosts whose broker has a change to be rolled
 
     def prepare(self) -> None:
         """Deploy onto new hosts."""
@@ -89,26 +91,23 @@ class Turn:
         """
         self.site.enter()
         self.boot(*self.cluster.nodes)
-        with self.stream(RATE) as stream:
+        with self.stream() as stream:
             for _ in range(descents):
                 for rung in SINGLE:
                     if rung in rungs:
                         self.single(rung, stream)
+                if "roll" in rungs and self.name != DEFAULTS:  # a roll would not take its files
+                    self.restart(stream)
                 self.descend(stream, rungs)
             while self.name == KRAFT and self.deaths() < deaths:
                 self.depose(stream)
-        if "roll" in rungs and self.name != DEFAULTS:  # a roll would not take its files
-            self.site.change_a_setting()
-            self.site.deploy()
-            with self.stream(ROLL_RATE) as stream:
-                self.rung("roll", stream, self.roll)
         self.kill(*self.cluster.nodes)
 
     @contextmanager
-    def stream(self, rate: int) -> Iterator[Stream]:
+    def stream(self) -> Iterator[Stream]:
         """One that flows, on a healthy cluster. Raises OSError where a record of it is lost."""
         shutil.rmtree(folder := self.site.folder / "stream", ignore_errors=True)
-        with Stream(self.cluster, folder, rate=rate, name="bench") as stream:
+        with Stream(self.cluster, folder, rate=RATE, name="bench") as stream:
             if self.name == DEFAULTS:
                 path = folder / "producer.properties"
                 path.write_text(re.sub(f"{TIMING}.*", "", path.read_text(), flags=re.M))
@@ -211,11 +210,19 @@ class Turn:
         self.alive = list(self.cluster.hosts)
         return power.boot(self.site.lab, names, print, wait=False)
 
-    def roll(self) -> int:
-        """Restart each broker. Returns when that began."""
-        at = now()
-        self.site.run("fab", "roll", "--yes")
-        return at
+    def restart(self, stream: Stream) -> None:
+        """Roll the next broker in turn, so that there are as many restarts as crashes."""
+        if not self.pending:
+            self.site.change_a_setting()
+            self.site.deploy()
+            self.pending = list(self.cluster.hosts)
+        self.rung("roll", stream, partial(self.roll, self.pending.pop(0)))
+
+    def roll(self, host: str) -> int:
+        """Roll one host. Returns when its step began."""
+        self.site.run("fab", "roll", "--yes", "--only", host)
+        entries = journal.read(self.site.checkout / "journal" / f"{self.cluster.name}.jsonl")
+        return int(1000 * max(entry["at"] for entry in entries if entry["event"] == "step"))
 
     def rung(self, rung: str, stream: Stream, fault: Callable[[], int]) -> None:
         """Bring a fault about, and wait until each partition takes and stores records again."""
