@@ -104,7 +104,7 @@ class Stream(Load):
     def whole(self, seconds: float = LONG, elect: bool = False) -> None:
         """Wait until every broker is there, every replica in sync, every leader the preferred.
 
-        Kafka lets the preferred lead again within 15 s by itself; `elect` has it do so at once.
+        The probes elect the preferred leaders within 15 s; `elect` does so at once.
         """
 
         def look() -> bool:

@@ -181,7 +181,7 @@ def test_a_wholly_emptied_disk_waits_for_an_operator_and_status_says_what_to_do(
 @pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 def test_two_machines_die_at_once(ground: Ground) -> None:
     faults.strike(ground, Planned("silent deaths at once", tuple(ground.cluster.hosts)[1:]))
-    ground.stream.whole()  # Kafka lets the preferred replicas lead again by itself
+    ground.stream.whole()  # the probes elect the preferred leaders
 
 
 @once

@@ -10,6 +10,7 @@ from standfast.common.kraft.controllers import Controllers
 from standfast.host.probe.certificates import Certificates
 from standfast.host.probe.committed import Committed
 from standfast.host.probe.dual_write import SESSION, DualWrite
+from standfast.host.probe.leadership import Leadership
 from standfast.host.probe.losses import Losses
 from standfast.host.probe.stamps import Stamps
 from standfast.host.probe.stuck_copies import Fetching
@@ -29,7 +30,7 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
     brokers = [one for one in watches if one.server.broker_id is not None]
     # A client serves one thread.
     client = partial(Controllers, host.controllers)
-    found: list[Turns] = [Losses()]
+    found: list[Turns] = [Losses(), *(Leadership(one.server) for one in brokers)]
     old = list(host.voters.values()) if host.metadata == "zookeeper" else []
     if voters := {mode: at for mode, at in (("zookeeper", old), ("kraft", host.controllers)) if at}:
         found.append(Stamps(connect(*of_both(voters, "voters")), watches))

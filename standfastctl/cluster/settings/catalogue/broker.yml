@@ -320,11 +320,11 @@ sections:
         safe: {at_most: 134217728, why: "the copy would be kept long past its time, and every start reads it"}
       - name: leader.imbalance.check.interval.seconds
         shared: true
-        value: 15
+        value: 300
         reason: >-
-          A broker that came back leads its share again within 15 s. By default the controller looks
-          every 300 s, and for so long the two others carry its load.
-        safe: {between: [5, 300], why: "a broker that came back would not lead again for so long, or the controller would do little else"}
+          The probe elects a broker that came back within 15 s, once it has warmed up. Kafka's check
+          covers for a probe that is down. It may elect a cold broker, whose writes then pause.
+        safe: {between: [5, 300], why: "without its probe a broker that came back would not lead again for so long, or the controller would do little else"}
       - name: leader.imbalance.per.broker.percentage
         only: zookeeper
         value: 0

@@ -1,0 +1,66 @@
+"""The probe elects its broker once that has been in sync for a while, and never uncleanly."""
+
+import pytest
+
+from standfast.common.protocol import requests
+from standfast.common.servers import questions
+from standfast.common.servers.local import Host, Server
+from standfast.common.servers.questions import Metadata, Partition
+from standfast.host.probe import probe
+from standfast.host.probe.checks import by_mode
+from standfast.host.probe.leadership import ANSWER, WARM_UP, Leadership
+
+BROKER = Server("kafka", "kafka.service", "a:1", ("b:1",), ("/nowhere",), broker_id=1)
+ASTRAY = Partition(2, (1, 2), (2, 1))
+ELECTION = "b:1", requests.elect_leaders([("dead-letter", 3)], False, ANSWER)
+
+
+@pytest.fixture
+def asked(monkeypatch):
+    """Run a look at each time, which sees that partition, or for None no broker. Returns the
+    requests other than for metadata.
+    """
+
+    def run(looks, controller=2):
+        sent, leadership = [], Leadership(BROKER)
+
+        def parse(_):
+            if partition is None:
+                raise ConnectionRefusedError
+            return Metadata({1: "a:1", 2: "b:1"}, controller), {"dead-letter-3": partition}
+
+        monkeypatch.setattr(questions.Kept, "kafka_answer", lambda *_: b"")
+        monkeypatch.setattr(questions, "parse_metadata", parse)
+        monkeypatch.setattr(questions, "kafka_answer", lambda *of: sent.append(of[:2]))
+        for now, partition in looks.items():  # noqa: B007
+            leadership.turn(now)
+        return sent
+
+    return run
+
+
+def test_it_asks_the_controller_for_a_preferred_election_after_the_warm_up(asked):
+    assert asked({0: ASTRAY, WARM_UP - 1: ASTRAY}) == []
+    assert asked({0: ASTRAY, WARM_UP: ASTRAY}) == [ELECTION]
+    assert asked({0: ASTRAY, WARM_UP: ASTRAY}, controller=None) == []
+
+
+@pytest.mark.parametrize(
+    "partition",
+    [
+        pytest.param(Partition(2, (1, 2), (2,)), id="out of sync"),
+        pytest.param(Partition(2, (2, 1), (2, 1)), id="not preferred"),
+        pytest.param(Partition(1, (1, 2), (2, 1)), id="leading"),
+        pytest.param(Partition(-1, (1, 2), (1,)), id="offline"),
+        pytest.param(None, id="restarting"),
+    ],
+)
+def test_the_warm_up_begins_anew_after_any_other_state(asked, partition):
+    assert asked({0: ASTRAY, 1: partition, 1 + WARM_UP: partition, 2 + WARM_UP: ASTRAY}) == []
+
+
+@pytest.mark.parametrize("metadata", ["zookeeper", "kraft"])
+def test_a_broker_has_this_check_in_each_mode(metadata):
+    host = Host("a", servers={"kafka": BROKER}, metadata=metadata, controllers=("1@a:2",))
+    watch = probe.Watch(BROKER, 2, lambda _: None, 12, None)
+    assert Leadership in map(type, by_mode(host, [watch]))
