@@ -203,3 +203,10 @@ standfastctl/cluster/plan/refused.py:
     - why: No older Kafka comes back once the protocol was raised.
       text: if old != new and (key != PROTOCOL or is_older(new, old))
       becomes: if old != new and key != PROTOCOL
+
+consumers/standfast/host/probe/leadership.py:
+  tests: [standfast/host/probe/test_leadership]
+  without:
+    - why: The probe never asks for an unclean election.
+      text: for t, _, n in due], False, ANSWER)
+      becomes: for t, _, n in due], True, ANSWER)

@@ -238,3 +238,10 @@ def test_a_programs_last_line_stands_in_for_an_error(monkeypatch, service, found
     step = SimpleNamespace(service=service, unit="some.service", host="kafka1")
     said = Stepper.last_words(SimpleNamespace(cluster=verify_base.lab()), step, 0)
     assert [finding.found for finding in said] == found
+
+
+def test_a_step_flushes_its_link_and_not_the_brokers_disk():
+    restart = commands.restart("kafka", "kafka.service", "new")
+    for command in (restart, commands.applied("kafka", "new"), commands.good("kafka", "new")):
+        assert "&& sync -f /etc/standfast" in command.partition("mv -T")[2]
+        assert command.count("sync") == 1
