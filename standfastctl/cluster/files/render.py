@@ -348,6 +348,7 @@ class _Renderer:
             units=[unit for name, unit in cluster.units(machine.name).items() if name != "probe"],
             kafka_peers=[at for name, at in cluster.brokers.items() if name != machine.name],
             min_isr=_min_isr(rows), created=created(cluster),
+            rebalances=cluster.kafka.settings.get("auto.leader.rebalance.enable") != "false",
         )  # fmt: skip
 
     def alert(self, machine: Machine) -> FileSet:

@@ -64,6 +64,7 @@ class Host:
     metadata: str = "zookeeper"
     controllers: tuple[str, ...] = ()
     hold_producers: bool = False  # while the disks are nearly full
+    rebalance_leaders: bool = True
 
     def named(self, address: str) -> str:
         """Return a voter's "host:port" with its id in front, if it has one."""

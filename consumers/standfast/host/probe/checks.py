@@ -30,7 +30,8 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
     brokers = [one for one in watches if one.server.broker_id is not None]
     # A client serves one thread.
     client = partial(Controllers, host.controllers)
-    found: list[Turns] = [Losses(), *(Leadership(one.server) for one in brokers)]
+    found: list[Turns] = [Losses()]
+    found += [Leadership(one.server) for one in brokers if host.rebalance_leaders]
     old = list(host.voters.values()) if host.metadata == "zookeeper" else []
     if voters := {mode: at for mode, at in (("zookeeper", old), ("kraft", host.controllers)) if at}:
         found.append(Stamps(connect(*of_both(voters, "voters")), watches))

@@ -1,14 +1,20 @@
 """The probe elects its broker once that has been in sync for a while, and never uncleanly."""
 
+from dataclasses import replace
+
 import pytest
+import yaml
 
 from standfast.common.protocol import requests
 from standfast.common.servers import questions
-from standfast.common.servers.local import Host, Server
+from standfast.common.servers.local import Host, Server, read
 from standfast.common.servers.questions import Metadata, Partition
 from standfast.host.probe import probe
 from standfast.host.probe.checks import by_mode
 from standfast.host.probe.leadership import ANSWER, WARM_UP, Leadership
+from standfastctl.cluster.files.render import file_sets
+from standfastctl.cluster.inventory.load import load
+from tests.unit.verify_base import ARTIFACTS, lab
 
 BROKER = Server("kafka", "kafka.service", "a:1", ("b:1",), ("/nowhere",), broker_id=1)
 ASTRAY = Partition(2, (1, 2), (2, 1))
@@ -64,3 +70,19 @@ def test_a_broker_has_this_check_in_each_mode(metadata):
     host = Host("a", servers={"kafka": BROKER}, metadata=metadata, controllers=("1@a:2",))
     watch = probe.Watch(BROKER, 2, lambda _: None, 12, None)
     assert Leadership in map(type, by_mode(host, [watch]))
+
+
+@pytest.mark.parametrize("enabled", [True, False])
+def test_it_elects_nobody_where_the_inventory_turns_rebalancing_off(tmp_path, enabled):
+    key, tree = "auto.leader.rebalance.enable", yaml.safe_load(lab().path.read_text())
+    tree["kafka"]["settings"][key] = enabled
+    risk = {"setting": f"kafka.settings.{key}", "reason": "another tool moves the leaders"}
+    tree["accept_risk"] += [risk] * (not enabled)
+    (inventory := tmp_path / "lab.yml").write_text(yaml.safe_dump(tree))
+    cluster = replace(load(inventory), consumers={})
+    rendered = file_sets(cluster, cluster.hosts["kafka1"], ARTIFACTS)
+    files = next(one.files for one in rendered if one.service == "probe")
+    (config := tmp_path / "probe.toml").write_text(files["probe.toml"])
+    host = replace(read(config), voters={}, controllers=("1@a:2",))
+    watch = probe.Watch(BROKER, 2, lambda _: None, 12, None)
+    assert (Leadership in map(type, by_mode(host, [watch]))) == enabled
