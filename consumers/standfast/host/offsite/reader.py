@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from standfast.host.offsite.keys import Key
     from standfast.host.offsite.store import Store
 
-HEADERS, BODIES = 16, 3  # requests at a time
+HEADERS, BODIES = 16, 2  # requests at a time; each body is in memory several times
 Read = tuple[Header, bytes]  # with the body, decrypted if there is a key
 
 
