@@ -18,7 +18,8 @@ from standfast.host.on_disk import layout
 from standfast.host.on_disk.copies import Data
 from standfast.host.on_disk.segments import Damaged
 from standfast.host.salvage import findings, resend, store
-from standfast.host.salvage.leader import Leader
+from standfast.host.salvage.leader import Leader, Moved
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     import argparse
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 ALL = "all"
 ANSWER = 30.0  # seconds for each answer of a broker
+MOVING = 30.0  # seconds for leaders to settle
 # Bytes of the log that are searched for a tail that may never have been acknowledged. Most are
 # still where they were, or were sent again by their producer at once.
 NEARBY = 64 << 20
@@ -51,10 +53,9 @@ def run(args: argparse.Namespace) -> int:
         if args.dismiss:
             findings.dismiss(home)
         elif there := store.kept(home / store.FOLDER):
-            leaders = _leaders(args.brokers.split(","))
             for kept in there:
                 try:
-                    rows += _settle(kept, Data(args.data), leaders, args.send.split(","))
+                    rows += _follow(kept, Data(args.data), args.brokers, args.send)
                 except Damaged as damage:
                     then = "move it away: another host may keep the same records"
                     raise Failure(str(kept.folder), f"is damaged ({damage}); {then}") from damage
@@ -63,6 +64,18 @@ def run(args: argparse.Namespace) -> int:
         raise Failure(str(error.filename or "salvage"), error.strerror or str(error)) from error
     print(json.dumps({"findings": left, "tails": rows}))
     return 0
+
+
+def _follow(kept: store.Kept, data: Data, brokers: str, send: str) -> list[dict[str, Any]]:
+    """As `_settle`, with the present leaders. They move soon after a boot, so a comparison begins
+    again. Sending does not: the old leader may have taken a batch that it refused.
+    """
+    for _ in turns(0 if send else MOVING, 1.0):
+        try:
+            return _settle(kept, data, _leaders(brokers.split(",")), send.split(","))
+        except Moved as error:
+            moved = error
+    raise moved
 
 
 def _settle(

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
 OUT_OF_RANGE = 1  # Kafka's error code
+MOVED = (3, 5, 6, 74, 75, 78)  # errors: it is not the leader, or has only just become it
 
 
 def _topics(partition: Structure) -> Array:
@@ -53,6 +54,10 @@ PRODUCED: Structure = {
     }),
     "throttle": INT32,
 }  # fmt: skip
+
+
+class Moved(OSError):
+    """The broker does not lead that partition, or not yet."""
 
 
 class Leader:
@@ -112,7 +117,8 @@ class Leader:
         found: Values = topics[0]["partitions"][0] if topics else {"error": -1}
         if found["error"] not in (0, harmless):
             why = f"{found.get('message') or 'Kafka declines'} (error {found['error']})"
-            raise OSError(f"{partition} at {self._address}: {why}")
+            kind = Moved if found["error"] in MOVED else OSError
+            raise kind(f"{partition} at {self._address}: {why}")
         return found
 
     def _ask(self, request: requests.Request, layout: Structure) -> Values:

@@ -10,6 +10,7 @@ import pytest
 from standfast.__main__ import main
 from standfast.host.on_disk.segments import segments
 from standfast.host.salvage import command, store
+from standfast.host.salvage.leader import Leader
 from standfastctl import connect, resume
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.status.verdict import verdict
@@ -152,3 +153,17 @@ def test_status_is_not_full_meanwhile(it, monkeypatch, key, then):
     answers["machines"]["kafka2"][key] = look.losses() if key == "losses" else "is older"
     found = verdict(LAB, snapshot(answers), {}, {})
     assert (found.state, found.next.endswith(f"standfastctl {then}")) == ("degraded", True)
+
+
+@pytest.mark.parametrize(
+    ("send", "error", "follows"), [("", 6, True), ("", 29, False), ("all", 6, False)]
+)
+def test_only_a_comparison_follows_a_leader_that_moves(it, monkeypatch, send, error, follows):
+    it.keep("kafka1", b"b")
+    former = Leader("a:1", 1)
+    former._ask = lambda *_: {"topics": [{"partitions": [{"error": error}]}]}
+    leaders = [former, FolderLeader(it.log.parent, 9)]
+    monkeypatch.setattr(command, "Leader", lambda *_: leaders.pop(0))
+    data = f"--data={it.folder / 'kafka1/data'}"
+    code = main(["salvage", "--brokers=a:1", f"--send={send}", data])
+    assert (code == 0, not leaders) == (follows, follows)
