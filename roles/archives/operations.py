@@ -20,15 +20,14 @@ from standfastctl.cluster.files.render import Artifact
 
 SCRIPTS = f"{PROGRAMS}/scripts/"  # the libraries of the users' programs
 UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
-UPLOAD = "/var/tmp/standfast-{0.name}"
 _uploading: dict[str, gevent.Greenlet[..., str]] = {}  # by host; each returns why it failed, or ""
 
 
 @operation()
 def begin_upload(wanted: Mapping[Artifact, Path], python: str) -> Iterator[FunctionCommand]:
     """Upload the missing archives while the next operations run. `unpack` waits for them."""
-    if paths := _missing(wanted, python).values():
-        uploads = [roles.upload(str(path), UPLOAD.format(path)) for path in paths]
+    if missing := _missing(wanted, python):
+        uploads = [roles.upload(str(path), upload_of(a, path)) for a, path in missing.items()]
         yield FunctionCommand(_begin, (uploads,), {})
     else:
         host.noop("every archive is unpacked")
@@ -52,6 +51,11 @@ def _await(state: State, host: Host) -> bool:
     return not why
 
 
+def upload_of(artifact: Artifact, path: Path) -> str:
+    """Where an archive waits on a host. Kafka's and ZooKeeper's may have the same file name."""
+    return f"/var/tmp/standfast-{Path(artifact.path).parent.name}-{path.name}"
+
+
 def _missing(wanted: Mapping[Artifact, Path], python: str) -> dict[Artifact, Path]:
     there = roles.once(host, Unpacked)
     return {a: path for a, path in wanted.items() if not is_there(a, there, python)}
@@ -70,7 +74,7 @@ def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | Funct
     if missing:
         yield FunctionCommand(_await, (), {})
     for artifact, path in missing.items():
-        yield " && ".join(commands(artifact, UPLOAD.format(path), sha256(path)))
+        yield " && ".join(commands(artifact, upload_of(artifact, path), sha256(path)))
     for artifact in links:
         new = f"{artifact.link}.new"
         yield f"ln -sfn {artifact.path} {new} && mv -T {new} {artifact.link}"

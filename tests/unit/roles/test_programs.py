@@ -77,6 +77,11 @@ def test_the_archives_travel_while_apt_runs_and_a_failure_stops_the_unpacking(ca
     assert "cannot upload the archives (no space left)" in caplog.text
 
 
+def test_archives_of_one_file_name_do_not_overwrite_each_other() -> None:
+    servers = [Artifact(f"/opt/standfast/{name}/1") for name in ("kafka", "zookeeper")]
+    assert len({archives.upload_of(one, Path("bin.tgz")) for one in servers}) == 2
+
+
 def test_apts_files_are_linked_only_where_apt_is() -> None:
     files, seen = next(s for s in sets("kafka1") if s.service == "base"), machine()
     apts = (layout.APT_CONF, layout.NEEDRESTART)
