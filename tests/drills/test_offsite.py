@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from standfast.common.servers import questions
+from standfast.common.servers.topic_log import offsets_by
 from standfast.host.salvage.leader import Leader
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
@@ -111,7 +112,7 @@ def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure)
             after = raw(new)
             assert {name: after[name][: len(of)] for name, of in before.items()} == before
             group = connect.consumer(new, "readers")
-            assert group.committed([TopicPartition("trades", 1)], LONG)[0].offset == 7
+            assert offsets_by(group.committed, [("trades", 1)]) == {("trades", 1): 7}
             group.close()
 
             wait_until(lambda: len(numbers("committed", lost_at)) > 40, 3 * LONG, "new commits")
