@@ -91,10 +91,10 @@ def test_an_undelivered_alarm_is_an_alarm_until_one_is_delivered(
         assert not host.state()["causes"]["undelivered-kafka1"]["over"]
         (tmp_path / "fail").unlink()
         host.alarm("b: heard")
-        wait(lambda: host.state()["causes"]["undelivered-kafka1"]["over"])
+        wait(lambda: host.state()["causes"]["undelivered-kafka1"]["over"])  # by a's retry, or by b
+        wait(lambda: "lab kafka1: b: heard" in host.told())
     finally:
         host.end()
-    assert "lab kafka1: b: heard" in host.told()
     assert not any("undelivered" in line for line in host.told())
 
 
