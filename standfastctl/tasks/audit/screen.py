@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from itertools import islice
 
@@ -90,13 +90,14 @@ def show(console: Console, found: Found) -> None:
             console.print(Text(f"- {host} was not asked: {why}", "bold red"))
         for host in audit.new:
             console.print(Text(f"- {host} has stored nothing yet: its part of the sink is new"))
-        stored = times(found.cluster, audit)
-        for part in audit.partitions:
+        known = _known(audit)
+        stored = times(found.cluster, known)
+        for part in known.partitions:
             for line in sentences(part, stored[part.topic, part.number]):
                 console.print(Text(f"- {line}", "yellow"))
         for line in letters(audit):
             console.print(Text(f"- {line}", "yellow"))
-        if name in found.unhandled:
+        if name in found.unhandled and not audit.unasked:
             console.print(Text(f"- {HANDLED.format(name)}", "yellow"))
     for name in found.unaudited:
         console.print(Text(f"- {name} is not audited: it {NO_SINK}"))
@@ -146,6 +147,14 @@ def _left_out(cluster: Cluster, name: str) -> list[str]:
     return [host for host in cluster.hosts if host in cluster.without and cluster.in_parts(name)]
 
 
+def _known(audit: Audit) -> Audit:
+    """Return the audit without the records that a host which was not asked may hold."""
+    if not audit.unasked:
+        return audit
+    parts = tuple(replace(part, missing=Ranges(), gone=Ranges()) for part in audit.partitions)
+    return replace(audit, partitions=parts)
+
+
 def _table(name: str, audit: Audit) -> Table:
     table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
     table.add_column(name, no_wrap=True)
@@ -159,10 +168,13 @@ def _table(name: str, audit: Audit) -> Table:
         (others if many_parts and part.good and not part.dead else shown).append(part)
     for part in shown:
         bad = [len(part.missing), len(part.changed), len(part.stray), len(part.gone)]
+        cells = [Text(f"{number:,}", "bold red" if number else "") for number in bad]
+        if audit.unasked:
+            cells[0] = cells[-1] = Text("?")
         table.add_row(
             f"{part.topic}/{part.number}",
             f"{len(part.log):,}",
-            *(Text(f"{number:,}", "bold red" if number else "") for number in bad),
+            *cells,
             f"{len(part.waiting):,}",
             f"{len(part.dead):,}",
         )

@@ -185,3 +185,17 @@ def test_of_many_partitions_only_those_with_a_finding_get_a_row(
         "trades/9 10 0 0 0 0 0 1",
         "198 other partitions 1,980 0 0 0 0 198 0",
     ]
+
+
+def test_what_an_unreachable_host_may_hold_is_not_called_missing(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    rows = [NOTHING | {"partition": 0, "stored": [[0, 3]], "committed": 10}]
+    found = together([{"host": "kafka1", "partitions": rows}], {"kafka2": "no route to host"})
+    assert found.partitions[0].missing
+    screen.show(Console(width=120), screen.Found(lab(), {"collector": found}))
+    assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()[1:]] == [
+        "trades/0 10 ? 0 0 ? 0 0",
+        "- kafka2 was not asked: no route to host",
+        "some hosts are unreachable, so the missing records are unknown",
+    ]
