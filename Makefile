@@ -89,13 +89,13 @@ test-lab: setup dist ## deploy, verify and the ladder, on a new lab of each mode
 	@INVENTORY=inventory/lab.yml $(LAB_TESTS) --tier lab $(LAB_FOLDERS)
 	@$(KRAFT) $(LAB_TESTS) --tier lab $(LAB_FOLDERS)
 
-# pytest exits with 5 where ONLY leaves nothing for a lab.
+# The shortest part runs first. pytest exits with 5 where ONLY leaves nothing for a lab.
 release-check: setup dist build/release/.whole ## from the wheel: a cluster's life, and on KRaft recovery, attacks and random faults; ONLY=test_restore
 	@rm -rf build/release/wheel build/release-check.txt
 	@$(VENV)python -m hatchling build --target wheel --directory build/release/wheel
 	@build/release/bin/pip install --quiet --disable-pip-version-check --no-deps --force-reinstall build/release/wheel/*.whl
 	@STANDFAST_PROJECT=$(CURDIR) build/release/bin/python -P -m standfastctl.archives
-	@failed=0; for lab in lab lab-kraft lab-kraft-three; do \
+	@failed=0; for lab in lab-kraft-three lab-kraft lab; do \
 	  INVENTORY=inventory/$$lab.yml $(VENV)pytest $(DRILL) -v --tier release --program build/release/bin/standfastctl \
 	    -k '$(ONLY)' $(LAB_FOLDERS) || [ $$? = 5 ] || failed=1; done; \
 	  [ -s build/release-check.txt ] || { echo "release-check: no part ran; ONLY takes a file's name, such as test_restore"; exit 1; }; \
