@@ -62,13 +62,9 @@ class Log:
 
     def at(self, spans: dict[str, Span], time_ms: int) -> dict[str, int]:
         """Return each partition's first offset at that time or later, or else its end."""
-        found: dict[str, int] = {}
-        for topic, numbers in _by_topic(spans).items():
-            ends = {n: spans[f"{topic}/{n}"].end for n in numbers}
-            found |= {
-                f"{topic}/{n}": o for n, o in at(self._consumer, topic, ends, time_ms).items()
-            }
-        return found
+        topics = _by_topic(spans).items()
+        ends = {(topic, n): spans[f"{topic}/{n}"].end for topic, of in topics for n in of}
+        return {f"{topic}/{n}": o for (topic, n), o in at(self._consumer, ends, time_ms).items()}
 
     def topic_ids(self, places: Iterable[str]) -> dict[str, str]:
         """Return the ids of the partitions' topics. A topic that is created again has another."""

@@ -26,6 +26,7 @@ from standfast.common.servers.topic_log import (
     EARLIEST,
     LATEST,
     PAUSE,
+    at,
     following,
     offsets_at,
     offsets_by,
@@ -123,13 +124,8 @@ def _spans(
     places = [(t, n) for t in topics for n in sorted(known.get(t) or partitions(consumer, t))]
     committed = offsets_by(consumer.committed, places)
     low, high = (offsets_at(consumer, places, side) for side in (EARLIEST, LATEST))
-
-    def at(time_ms: int) -> dict[Place, int]:
-        found = offsets_at(consumer, places, max(0, time_ms))  # EARLIEST and LATEST are negative
-        return {p: found[p] if 0 <= found[p] <= high[p] else high[p] for p in places}
-
-    starts = low if since is None else at(since - MARGIN)
-    ends = high if until is None else at(until + MARGIN)
+    starts = low if since is None else at(consumer, high, since - MARGIN)
+    ends = high if until is None else at(consumer, high, until + MARGIN)
     return {p: Span(low[p], starts[p], ends[p], max(0, committed[p])) for p in places}
 
 

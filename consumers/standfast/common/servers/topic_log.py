@@ -39,21 +39,12 @@ def partitions(consumer: Consumer, topic: str, seconds: float = ANSWER) -> list[
     )
 
 
-def at(consumer: Consumer, topic: str, ends: dict[int, int], time_ms: int) -> dict[int, int]:
+def at(consumer: Consumer, ends: dict[Place, int], time_ms: int) -> dict[Place, int]:
     """Return each partition's first offset stored at `time_ms` (Unix ms) or later, or else its end.
-    Raises KafkaException.
+    Raises as `offsets_by`.
     """
-    from confluent_kafka import KafkaException, TopicPartition
-
-    if not ends:
-        return {}
-    asked = [TopicPartition(topic, number, time_ms) for number in ends]
-    answers = consumer.offsets_for_times(asked, timeout=ANSWER)
-    for place in answers:
-        if place.error:  # an error of this partition only: its offset is meaningless
-            raise KafkaException(place.error)
-    found = {place.partition: place.offset for place in answers}
-    return {n: found[n] if 0 <= found[n] <= end else end for n, end in ends.items()}
+    found = offsets_at(consumer, list(ends), max(0, time_ms))  # EARLIEST and LATEST are negative
+    return {p: found[p] if 0 <= found[p] <= end else end for p, end in ends.items()}
 
 
 def watermarks(consumer: Consumer, topic: str, numbers: Sequence[int], side: int) -> dict[int, int]:
@@ -216,7 +207,11 @@ class TopicLog:
             if self.unread:
                 time.sleep(PAUSE)
         if self.since is not None:
-            starts = at(self.consumer, self.topic, self.ends, self.since)
+            starts = self._at(self.since)
         if self.until is not None:
-            self.ends = at(self.consumer, self.topic, self.ends, self.until)
+            self.ends = self._at(self.until)
         return starts
+
+    def _at(self, time_ms: int) -> dict[int, int]:
+        found = at(self.consumer, {(self.topic, n): end for n, end in self.ends.items()}, time_ms)
+        return {number: offset for (_, number), offset in found.items()}

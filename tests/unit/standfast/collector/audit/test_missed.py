@@ -112,14 +112,14 @@ def test_a_minute_more_is_read_on_either_side_of_a_time(
 ) -> None:
     asked = []
 
-    def offsets_at(consumer: Any, places: list[Any], when: int) -> dict[Any, int]:
+    def at(consumer: Any, ends: dict[Any, int], when: int) -> dict[Any, int]:
         asked.append(when)
-        return dict.fromkeys(places, 0)
+        return dict.fromkeys(ends, 0)
 
-    monkeypatch.setattr(audit, "offsets_at", offsets_at)
+    monkeypatch.setattr(audit, "at", at)
     kafka.send("times", b"0")
     audited(config(kafka, tmp_path, "times"), since=100_000, until=200_000)
-    assert [when for when in asked if when >= 0] == [40_000, 260_000]
+    assert asked == [40_000, 260_000]
 
 
 # --- an open transaction ---

@@ -82,13 +82,13 @@ class Broker:
     def offsets_for_times(self, asked: list[TopicPartition], timeout: float) -> list[Any]:
         if not asked:
             raise KafkaException(KafkaError(KafkaError._INVALID_ARG))
-        return [self._at(place.partition, place.offset) for place in asked]
+        return [self._at(place.topic, place.partition, place.offset) for place in asked]
 
-    def _at(self, number: int, time_ms: int) -> Any:
+    def _at(self, topic: str, number: int, time_ms: int) -> Any:
         later = (offset for offset in self.logs[number] if offset * 1000 >= time_ms)
         if number in self.no_times:
-            return SimpleNamespace(partition=number, offset=-1, error=NO_LEADER)
-        return SimpleNamespace(partition=number, offset=next(later, -1), error=None)
+            return SimpleNamespace(topic=topic, partition=number, offset=-1, error=NO_LEADER)
+        return SimpleNamespace(topic=topic, partition=number, offset=next(later, -1), error=None)
 
     def assign(self, places: list[TopicPartition]) -> None:
         self.assigned = {place.partition: place.offset for place in places}

@@ -230,7 +230,7 @@ def test_only_what_was_stored_in_a_span_of_time_is_read(
 
 def test_a_record_that_came_after_the_ends_were_known_is_not_waited_for(clock: Clock) -> None:
     broker = Broker(clock, {0: [0, 1, 2, 3]}, highs={0: 2})
-    assert topic_log.at(broker, TOPIC, {0: 2}, 3000) == {0: 2}  # type: ignore[arg-type]
+    assert topic_log.at(broker, {(TOPIC, 0): 2}, 3000) == {(TOPIC, 0): 2}  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("bound", ["since", "until"])
