@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple, TypeVar
 
 __all__ = ["Record", "Reject", "batch"]
-__version__ = "1.0.0"
+__version__ = "1.1.0"
 
 _Handler = TypeVar("_Handler", bound=Callable[..., object])
 
