@@ -160,9 +160,9 @@ def two_quorums(history: History) -> list[str]:
     together: dict[tuple[str, ...], int] = {}  # since when the same two lead
     for look in history.observed:
         leaders = {
-            name: (int(zxid, 16) >> 32, int(zxid, 16) & 0xFFFFFFFF)
-            for name, (mode, zxid) in look.get("voters", {}).items()
-            if mode == "leader" and zxid
+            name: (epoch, counter)
+            for name, (role, epoch, counter) in look.get("voters", {}).items()
+            if role == "leader"
         }
         newest = max([newest, *(epoch for epoch, _ in leaders.values())])
         for name, (epoch, counter) in leaders.items():

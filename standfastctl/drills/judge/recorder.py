@@ -3,9 +3,9 @@
 One line a look, JSON. `isr` and `min_isr` stand only in lines where something of them changed, and
 then hold what changed alone; a reader folds (short_times in checker.py does). What did not answer
 is missing from its line: nothing is made up. `through` says that the registry was read. A voter has
-its role, and its epoch above what it has committed, 32 bits each, as in ZooKeeper's zxid.
+its role, its epoch and what it has committed, which after a restore on KRaft exceeds 32 bits.
 
-    {"at": Unix ms, "voters": {"kafka1": ["leader", "0x100000012"]}, "through": true,
+    {"at": Unix ms, "voters": {"kafka1": ["leader", 1, 18]}, "through": true,
      "isr": {"trades/0": {"leader": 1, "isr": [1, 2, 3], "version": 7}},
      "min_isr": {"trades": 2}, "brokers": [1, 2, 3], "controller": 1, "last_stand": false}
 """
@@ -65,7 +65,7 @@ class Recorder(threading.Thread):
         except (OSError, RuntimeError) as error:
             seen["unread"] = str(error) or type(error).__name__
         found = votes.result().items()
-        return seen | {"voters": {n: [v.role, hex(v.epoch << 32 | v.committed)] for n, v in found}}
+        return seen | {"voters": {n: [v.role, v.epoch, v.committed] for n, v in found}}
 
     def _registry(self) -> dict[str, Any]:
         now = self._voters.registered()

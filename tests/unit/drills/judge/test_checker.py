@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from array import array
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from standfastctl.drills.judge import checker, copies
+from standfastctl.drills.judge import checker, copies, recorder
 from standfastctl.drills.judge.checker import RULES
 from standfastctl.drills.judge.history import Acknowledged, History
 from standfastctl.drills.judge.readback import Read
 from standfastctl.drills.voters import kraft
+from standfastctl.drills.voters.base import Vote
 from standfastctl.drills.voters.zookeeper import unequal
+from tests.unit.verify_base import lab
 
 AT = 1_700_000_000_000
 
@@ -60,11 +64,11 @@ def sink(**more: Any) -> dict[str, Any]:
     return {"sinks": {"collector": {**SINK, **more}}, "unasked": {}}
 
 
-def leads(name: str, zxid: str) -> dict[str, list[str]]:
-    return {name: ["leader", zxid]}
+def leads(name: str, epoch: int, committed: int) -> dict[str, list[Any]]:
+    return {name: ["leader", epoch, committed]}
 
 
-def minutes(*voters: dict[str, list[str]]) -> list[dict[str, Any]]:
+def minutes(*voters: dict[str, list[Any]]) -> list[dict[str, Any]]:
     return [look(n, voters=of) for n, of in enumerate(voters)]
 
 
@@ -94,7 +98,7 @@ BROKEN: dict[str, tuple[str, dict[str, Any]]] = {
     ),
     "two lead for a minute": (
         "two quorums",
-        {"observed": minutes(*[leads("a", "0x400000005") | leads("b", "0x400000005")] * 60)},
+        {"observed": minutes(*[leads("a", 4, 5) | leads("b", 4, 5)] * 60)},
     ),
     "a sink lacks one": ("unseen", {"sinks": sink(missing=1, missing_sequences="3")}),
     "a sink skipped one that nobody was told of": ("unseen", {"sinks": sink(beyond=[])}),
@@ -119,9 +123,9 @@ BROKEN: dict[str, tuple[str, dict[str, Any]]] = {
         "two quorums",
         {
             "observed": minutes(
-                leads("kafka1", "0x400000005"),
-                leads("kafka1", "0x400000005") | leads("kafka2", "0x500000001"),
-                leads("kafka1", "0x400000006") | leads("kafka2", "0x500000002"),
+                leads("kafka1", 4, 5),
+                leads("kafka1", 4, 5) | leads("kafka2", 5, 1),
+                leads("kafka1", 4, 6) | leads("kafka2", 5, 2),
             )
         },
     ),
@@ -143,10 +147,10 @@ FINE: dict[str, dict[str, Any]] = {
             *ALONE[:0],
             look(-9, [1, 2, 3], min_isr={"trades": 2}),
             *minutes(
-                leads("kafka1", "0x400000005"),
-                leads("kafka1", "0x400000009") | leads("kafka2", "0x500000001"),
-                leads("kafka1", "0x400000009") | leads("kafka2", "0x500000002"),
-                leads("kafka2", "0x500000003"),
+                leads("kafka1", 4, 5),
+                leads("kafka1", 4, 9) | leads("kafka2", 5, 1),
+                leads("kafka1", 4, 9) | leads("kafka2", 5, 2),
+                leads("kafka2", 5, 3),
             ),
         ]
     },
@@ -171,6 +175,16 @@ def test_a_history_that_breaks_a_rule_is_caught_by_that_rule(case: str) -> None:
     rule, changes = BROKEN[case]
     history = replace(GOOD, **changes)
     assert [name for name, look in RULES.items() if look(history)] == [rule]
+
+
+@pytest.mark.parametrize(("epochs", "problems"), [((1, 2, 2), 0), ((3, 2, 2), 1)])
+def test_a_restored_quorums_offsets_do_not_count_as_epochs(epochs, problems, monkeypatch, tmp_path):
+    votes = ({"a": Vote("leader", epoch, 2 * 2**32 + n)} for n, epoch in enumerate(epochs))
+    voters = Mock(votes=votes.__next__, registered=Mock(side_effect=OSError))
+    monkeypatch.setattr(recorder, "voters_of", lambda _: voters)
+    with ThreadPoolExecutor(1) as pool:
+        looks = [recorder.Recorder(lab(), tmp_path)._look(pool) for _ in epochs]
+    assert len(checker.two_quorums(replace(GOOD, observed=looks))) == problems
 
 
 def test_every_rule_is_seen_to_fail() -> None:
