@@ -161,6 +161,16 @@ def test_a_power_cut_at_any_sync_keeps_what_was_spooled_and_whole_batches(
         kill(again)
 
 
+def test_a_power_cut_does_not_make_deleted_segments_look_like_damage(tmp_path, monkeypatch):
+    disk = Disk(tmp_path / "spool", monkeypatch)
+    spool = fill(opened(disk.folder), 1, 30, 9, 45, 5)
+    first = segments(disk.folder)[0]
+    assert drain(spool) == upto(90) and not first.exists()
+    again = opened(disk.cut(tmp_path / "left", lambda: False))
+    assert drain(again) == [] and again.state().acknowledged == Ranges([(1, 90)])
+    kill(spool), kill(again)
+
+
 @pytest.fixture(scope="module", params=["closed", "killed"])
 def stored(request, tmp_path_factory):
     """A spool of 90 records in three segments. All may have been sent."""
