@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
+from typing import Any
 
 import gevent
 import paramiko
+from gevent.lock import Semaphore
 from pyinfra import host, logger
 from pyinfra.api import FileUploadCommand, FunctionCommand, State, operation
 from pyinfra.api.host import Host
@@ -37,11 +39,23 @@ def _begin(state: State, host: Host, uploads: list[FileUploadCommand]) -> None:
     def upload() -> str:
         try:
             sent = all(one.execute(state, host, {"_sudo": True}) for one in uploads)
-        except (OSError, EOFError, paramiko.SSHException) as error:
+        except (OSError, EOFError, paramiko.SSHException, paramiko.SFTPError) as error:
             return str(error) or type(error).__name__
         return "" if sent else "see the error above"
 
+    _one_file_at_a_time(host)
     _uploading[host.name] = gevent.spawn(upload)
+
+
+def _one_file_at_a_time(host: Host) -> None:
+    """pyinfra has one SFTP session for a host, and two uploads at once garble it."""
+    put, lock = host.connector.put_file, Semaphore()
+
+    def put_file(*args: Any, **kwargs: Any) -> bool:
+        with lock:
+            return put(*args, **kwargs)
+
+    host.connector.put_file = put_file  # type: ignore[method-assign]
 
 
 def _await(state: State, host: Host) -> bool:

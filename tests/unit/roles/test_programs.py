@@ -66,7 +66,7 @@ def test_the_archives_travel_while_apt_runs_and_a_failure_stops_the_unpacking(ca
 
         return SimpleNamespace(execute=execute)
 
-    sent, host = [], SimpleNamespace(name="kafka1")
+    sent, host = [], SimpleNamespace(name="kafka1", connector=SimpleNamespace(put_file=None))
     archives._begin(None, host, [upload("kafka"), upload("host")])
     assert not sent
     gevent.sleep(0)  # as an operation does that waits for its command
@@ -75,6 +75,21 @@ def test_the_archives_travel_while_apt_runs_and_a_failure_stops_the_unpacking(ca
         archives._begin(None, host, [upload(name), upload("later")])
         assert not archives._await(None, host) and "later" not in sent
     assert "cannot upload the archives (no space left)" in caplog.text
+
+
+def test_another_upload_waits_for_the_archive_that_uses_the_session() -> None:
+    def put_file(name):
+        steps.append(name)
+        gevent.sleep(0.01)
+        steps.append(name)
+        return True
+
+    steps, host = [], SimpleNamespace(name="kafka1", connector=SimpleNamespace(put_file=put_file))
+    archive = SimpleNamespace(execute=lambda *_: host.connector.put_file("archive"))
+    archives._begin(None, host, [archive])
+    gevent.sleep(0)
+    assert host.connector.put_file("hosts") and archives._await(None, host)
+    assert steps == ["archive", "archive", "hosts", "hosts"]
 
 
 def test_archives_of_one_file_name_do_not_overwrite_each_other() -> None:
