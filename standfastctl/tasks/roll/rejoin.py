@@ -15,6 +15,7 @@ from standfast.common.servers import questions
 from standfast.common.servers.questions import Partition
 from standfast.deadlines import stretched
 from standfast.host.probe.canary import SETTINGS
+from standfast.records import Place
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.tasks.roll.canary import send
@@ -25,8 +26,6 @@ HAND_BACK = 20.0  # seconds for all steps of a hand-back
 # Canaries after the first step, and after each later one. They go one by one, so they take as long
 # as the broker is slow.
 WARM_UP, SETTLE = 30, 5
-
-TopicPartition = tuple[str, int]
 
 
 def rejoined(cluster: Cluster, host: str, seconds: float, stopping: bool) -> bool:
@@ -71,7 +70,7 @@ class HandBack:
     def _run(self, until: float) -> None:
         cluster, number = self._cluster, self._cluster.hosts[self._host].broker_id
 
-        def preferred() -> dict[TopicPartition, bool]:
+        def preferred() -> dict[Place, bool]:
             """Whether it leads, by partition."""
             held = _held(
                 cluster, self._host, self._connection, max(PAUSE, until - time.monotonic())
@@ -101,9 +100,7 @@ class HandBack:
                 return
 
 
-def _steps(
-    canary: list[TopicPartition], astray: list[TopicPartition]
-) -> Iterator[list[TopicPartition]]:
+def _steps(canary: list[Place], astray: list[Place]) -> Iterator[list[Place]]:
     """Yield the canary's partition, then one more, two, four and so on. Kafka's own topics come
     last: a coordinator reads its whole partition, and its groups connect anew.
     """
@@ -116,7 +113,7 @@ def _steps(
 
 def _held(
     cluster: Cluster, host: str, connection: questions.Kept, seconds: float
-) -> dict[TopicPartition, Partition]:
+) -> dict[Place, Partition]:
     """Ask another broker for the partitions with a replica on `host`. Raises OSError."""
     others = [cluster.brokers[name] for name in cluster.there(cluster.hosts) if name != host]
     if not others:
