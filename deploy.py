@@ -53,12 +53,9 @@ if walled:
     firewall.refuse()
 if managed:
     identity.forget()
-    archives.upload()
 
 base.install()
 base.configure()
-if managed:
-    archives.install()  # before the firewall's trial, which an upload could slow down
 
 if walled:
     firewall.configure()
@@ -67,6 +64,7 @@ if "database" in host.groups:
     postgresql.configure()
 
 if managed:
+    archives.install()
     sets.configure()
 if walled:
     identity.configure()

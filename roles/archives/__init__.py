@@ -4,14 +4,13 @@ its contents.
 
 from __future__ import annotations
 
-from functools import cache
 from pathlib import Path
 
 from pyinfra import host
 from pyinfra.api import deploy
 
 import roles
-from roles.archives.operations import begin_upload, unpack
+from roles.archives.operations import unpack
 from roles.base.facts import system
 from standfastctl.archives.artifacts import (
     agent_archive,
@@ -26,31 +25,21 @@ from standfastctl.cluster.system.system import dotted
 from standfastctl.connect import cluster
 
 
-@deploy("Upload the archives")
-def upload() -> None:
-    """Begin the upload, so that it goes on while apt installs the packages."""
-    begin_upload(name="Begin to upload the archives", wanted=_wanted(host.name), python=_python())
-
-
 @deploy("Install the archives")
 def install() -> None:
-    unpack(name="Unpack the archives", wanted=_wanted(host.name), python=_python())
+    python = dotted(system().programs["python3"].version[:2])
+    unpack(name="Unpack the archives", wanted=_wanted(python, system().processor), python=python)
 
 
-def _python() -> str:
-    return dotted(system().programs["python3"].version[:2])
-
-
-@cache
 @roles.or_stop
-def _wanted(name: str) -> dict[Artifact, Path]:
-    artifacts, python, machine = roles.artifacts(), _python(), system().processor
+def _wanted(python: str, machine: str) -> dict[Artifact, Path]:
+    artifacts = roles.artifacts()
     wanted = {artifacts.host: host_archive(python, machine)}
-    if name in cluster().nodes and cluster().metrics.jmx:
+    if host.name in cluster().nodes and cluster().metrics.jmx:
         wanted[artifacts.agent] = agent_archive()
-    if cluster().native_crypto(name):
+    if cluster().native_crypto(host.name):
         wanted[artifacts.crypto] = crypto_archive(machine)
-    for service in cluster().quorums if name in cluster().voters else ():
+    for service in cluster().quorums if host.name in cluster().voters else ():
         own = cluster().zookeeper if service == "zookeeper" else None
         wanted[artifacts.of(service)] = (own or cluster().kafka).archive
     if isinstance(roles.machine(), Host):

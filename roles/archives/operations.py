@@ -4,14 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
-from typing import Any
 
-import gevent
-import paramiko
-from gevent.lock import Semaphore
-from pyinfra import host, logger
-from pyinfra.api import FileUploadCommand, FunctionCommand, State, operation
-from pyinfra.api.host import Host
+from pyinfra import host
+from pyinfra.api import FileUploadCommand, operation
 
 import roles
 from roles.archives.facts import Unpacked
@@ -22,73 +17,23 @@ from standfastctl.cluster.files.render import Artifact
 
 SCRIPTS = f"{PROGRAMS}/scripts/"  # the libraries of the users' programs
 UNUSED = "/(kazoo/test|confluent_kafka/schema_registry)"  # no program of ours imports these
-_uploading: dict[str, gevent.Greenlet[..., str]] = {}  # by host; each returns why it failed, or ""
 
 
 @operation()
-def begin_upload(wanted: Mapping[Artifact, Path], python: str) -> Iterator[FunctionCommand]:
-    """Upload the missing archives while the next operations run. `unpack` waits for them."""
-    if missing := _missing(wanted, python):
-        uploads = [roles.upload(str(path), upload_of(a, path)) for a, path in missing.items()]
-        yield FunctionCommand(_begin, (uploads,), {})
-    else:
-        host.noop("every archive is unpacked")
-
-
-def _begin(state: State, host: Host, uploads: list[FileUploadCommand]) -> None:
-    def upload() -> str:
-        try:
-            sent = all(one.execute(state, host, {"_sudo": True}) for one in uploads)
-        except (OSError, EOFError, paramiko.SSHException, paramiko.SFTPError) as error:
-            return str(error) or type(error).__name__
-        return "" if sent else "see the error above"
-
-    _one_file_at_a_time(host)
-    _uploading[host.name] = gevent.spawn(upload)
-
-
-def _one_file_at_a_time(host: Host) -> None:
-    """pyinfra has one SFTP session for a host, and two uploads at once garble it."""
-    put, lock = host.connector.put_file, Semaphore()
-
-    def put_file(*args: Any, **kwargs: Any) -> bool:
-        with lock:
-            return put(*args, **kwargs)
-
-    host.connector.put_file = put_file  # type: ignore[method-assign]
-
-
-def _await(state: State, host: Host) -> bool:
-    if why := _uploading.pop(host.name).get():
-        space = "do /tmp and /var/tmp have space?"
-        logger.error(f"[{host.name}] standfast: cannot upload the archives ({why}): {space}")
-    return not why
-
-
-def upload_of(artifact: Artifact, path: Path) -> str:
-    """Where an archive waits on a host. Kafka's and ZooKeeper's may have the same file name."""
-    return f"/var/tmp/standfast-{Path(artifact.path).parent.name}-{path.name}"
-
-
-def _missing(wanted: Mapping[Artifact, Path], python: str) -> dict[Artifact, Path]:
-    there = roles.once(host, Unpacked)
-    return {a: path for a, path in wanted.items() if not is_there(a, there, python)}
-
-
-@operation()
-def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | FunctionCommand]:
+def unpack(wanted: Mapping[Artifact, Path], python: str) -> Iterator[str | FileUploadCommand]:
     """Unpack each archive at its artifact's path. An upload that was cut short is found by its
     checksum. A tree for another Python than the machine's is replaced.
     """
-    there, missing = roles.once(host, Unpacked), _missing(wanted, python)
+    there = roles.once(host, Unpacked)
+    missing = {a: path for a, path in wanted.items() if not is_there(a, there, python)}
     links = [a for a in wanted if a.link and f"{a.link} -> {a.path}" not in there]
     if not missing and not links:
         host.noop("every archive is unpacked")
         return
-    if missing:
-        yield FunctionCommand(_await, (), {})
     for artifact, path in missing.items():
-        yield " && ".join(commands(artifact, upload_of(artifact, path), sha256(path)))
+        upload = f"/var/tmp/standfast-{path.name}"
+        yield roles.upload(str(path), upload)
+        yield " && ".join(commands(artifact, upload, sha256(path)))
     for artifact in links:
         new = f"{artifact.link}.new"
         yield f"ln -sfn {artifact.path} {new} && mv -T {new} {artifact.link}"

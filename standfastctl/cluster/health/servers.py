@@ -284,7 +284,8 @@ def preferred(seen: TopicsSeen, but: Collection[int] = ()) -> list[Finding]:
         return f"led by {p.leader} instead of {p.replicas[0]}"
 
     where = (
-        "a broker's probe elects it within 15 s of its return to the ISR; to do it now: "
+        "with auto.leader.rebalance.enable, it is elected within 15 s of its return to the ISR; "
+        "to do it now: "
         "kafka-leader-election.sh --election-type preferred --all-topic-partitions"
     )
     return _lacking(seen, lack, "its preferred leader", where)

@@ -6,13 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-import gevent
 import pytest
 from pyinfra.api.exceptions import DeployError
 
 import roles
 from roles import base
-from roles.archives import operations as archives
 from roles.archives.operations import is_there
 from roles.base.operations import installing, linking
 from roles.sets.operations import bring_up
@@ -54,47 +52,6 @@ def test_a_tree_for_another_python_is_unpacked_again() -> None:
     there = {tree.path, f"{tree.path}/.cp311", jars.path}
     assert is_there(tree, there, "3.11") and is_there(jars, there, "3.13")
     assert not is_there(tree, there, "3.13")
-
-
-def test_the_archives_travel_while_apt_runs_and_a_failure_stops_the_unpacking(caplog) -> None:
-    def upload(name):
-        def execute(*_):
-            if name == "full":
-                raise OSError("no space left")
-            sent.append(name)
-            return name != "refused"
-
-        return SimpleNamespace(execute=execute)
-
-    sent, host = [], SimpleNamespace(name="kafka1", connector=SimpleNamespace(put_file=None))
-    archives._begin(None, host, [upload("kafka"), upload("host")])
-    assert not sent
-    gevent.sleep(0)  # as an operation does that waits for its command
-    assert sent == ["kafka", "host"] and archives._await(None, host)
-    for name in ("full", "refused"):
-        archives._begin(None, host, [upload(name), upload("later")])
-        assert not archives._await(None, host) and "later" not in sent
-    assert "cannot upload the archives (no space left)" in caplog.text
-
-
-def test_another_upload_waits_for_the_archive_that_uses_the_session() -> None:
-    def put_file(name):
-        steps.append(name)
-        gevent.sleep(0.01)
-        steps.append(name)
-        return True
-
-    steps, host = [], SimpleNamespace(name="kafka1", connector=SimpleNamespace(put_file=put_file))
-    archive = SimpleNamespace(execute=lambda *_: host.connector.put_file("archive"))
-    archives._begin(None, host, [archive])
-    gevent.sleep(0)
-    assert host.connector.put_file("hosts") and archives._await(None, host)
-    assert steps == ["archive", "archive", "hosts", "hosts"]
-
-
-def test_archives_of_one_file_name_do_not_overwrite_each_other() -> None:
-    servers = [Artifact(f"/opt/standfast/{name}/1") for name in ("kafka", "zookeeper")]
-    assert len({archives.upload_of(one, Path("bin.tgz")) for one in servers}) == 2
 
 
 def test_apts_files_are_linked_only_where_apt_is() -> None:
