@@ -127,7 +127,7 @@ zookeeper:
 #   settings: {}
 #   metadata_version: "4.4"                 # ends an upgrade: no older Kafka starts after the next roll
 
-# Standfast creates the topics, and never shrinks or deletes one. Names have letters, digits, dots,
+# A deploy creates the topics, and never shrinks or deletes one. Names have letters, digits, dots,
 # hyphens and underscores.
 topics:
   trades:

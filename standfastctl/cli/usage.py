@@ -18,13 +18,16 @@ OPTIONS = {
     "--help": "this list; after a command, its options and exit codes",
     "--version": "print the version",
 }
-# What an option's value is called in the help, where that is not the option's own name.
+# What an option's value is called in the help, where that is not the option's own name. An option
+# with several meanings is listed with each command.
 VALUES = {
     "allow": "CHANGES", "elect": "PARTITIONS", "gone": "HOSTS", "into": "FILE", "k": "WORDS",
-    "key": "FINGERPRINTS", "ledger": "FILE", "off": "MACHINES", "only": "NAMES", "since": "TIME",
+    "ledger": "FILE", "off": "MACHINES", "only": "NAMES", "since": "TIME",
     "ssh-config": "FILE", "to": "FILE", "until": "TIME", "wait": "SECONDS", "without": "MACHINES",
     "processor": "NAMES", "python": "VERSIONS", "requirements": "FILES",
-    "offset": "OFFSETS", "skip": "OFFSET",
+    "offset": "OFFSETS", "skip": "OFFSET", "before": "TIME", "records": "TOPICS",
+    "send": "PARTITIONS", "csv": "FILE", "json": "FILE", "spool": "FILE", "sql": "FILE",
+    "offsite key": "FILE", "replace key": "FINGERPRINTS", "try key": "COLUMN",
 }  # fmt: skip
 # Invoke gives each option the first free letter of its name, so -d is --dry here and --discard
 # there. Those letters work, as released. The help shows only these, which have one meaning.
@@ -159,11 +162,11 @@ def _synopsis(name: str) -> str:
 def _options(name: str) -> list[tuple[str, str]]:
     rows = []
     for argument in _arguments(name):
-        value = VALUES.get(argument.names[0], argument.names[0].upper())
         long, *short = argument.names
+        value = VALUES.get(f"{name} {long}") or VALUES.get(long, long.upper())
         flags = ", ".join(map(_flag, [*(one for one in short if one == LETTERS.get(long)), long]))
         flags += f" {value}" if argument.takes_value else ""
-        rows.append((value if argument.positional else flags, str(argument.help)))
+        rows.append((long.upper() if argument.positional else flags, str(argument.help)))
     return rows
 
 

@@ -13,7 +13,7 @@ Inventory:
   zookeeper: "With ZooKeeper, which requires it: the voters' heap, release and settings."
   controller: "With KRaft: the controllers' heap and settings."
   ports: TCP ports, the same on every machine.
-  topics: The topics, by name. Standfast creates them, and never shrinks or deletes one.
+  topics: The topics, by name. A deploy creates them, and never shrinks or deletes one.
   sinks: The databases that collectors write to, by name.
   consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script.
   feed: The producer of `standfast feed`, which collectors also use for dead letters.

@@ -157,7 +157,7 @@ def _part(kind: str) -> Iterator[str]:
         yield "### Refused values\n"
         yield "| Setting | Must be | Otherwise |"
         yield "|---|---|---|"
-        yield from (_refusal(entry) for entry in checked)
+        yield from dict.fromkeys(map(_refusal, checked))
         yield ""
 
 

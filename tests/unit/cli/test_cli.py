@@ -149,6 +149,13 @@ def test_the_help_shows_only_letters_that_were_chosen():
     }
 
 
+def test_the_help_names_a_value_by_what_it_is_in_that_command():
+    assert "--key FINGERPRINTS " in usage.of_command("replace")
+    assert "--key FILE " in usage.of_command("offsite")
+    assert "--key COLUMN " in usage.of_command("try")
+    assert re.search(r"restore-site URL KEY .*\n  KEY ", usage.of_command("restore-site"), re.S)
+
+
 @pytest.mark.parametrize("command", ["rejoin", "replace"])
 @pytest.mark.parametrize(
     ("words", "terminal", "answer", "goes_on"),
