@@ -126,12 +126,9 @@ consumers/standfast/collector/sinks/postgresql.py:
 consumers/standfast/collector/sinks/pruned.py:
   tests: [../servers/test_prune]
   without:
-    - why: A new record under a pruned number is not skipped.
-      text: and at <= latest
-      becomes: ""
-    - why: One wrong event time does not let new records pass for resends.
-      text: min(at, stored_at)
-      becomes: at
+    - why: A resend under a pruned number does not take effect twice.
+      text: block and block[byte] >> bit & 1
+      becomes: "False"
 
 consumers/standfast/collector/sinks/base.py:
   tests: [../servers/test_prune]

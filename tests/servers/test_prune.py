@@ -24,9 +24,9 @@ SIZES = """SELECT (SELECT count(*) FROM standfast_handler_billing.handled),
     (SELECT sum(length(bits)) FROM standfast_handler_billing.pruned_numbers) < 99"""
 
 
-def fed(offset, number=None, amount=1, at=None, **more):
+def fed(offset, number=None, amount=1, **more):
     made = record(offset, trade(amount), offset if number is None else number, **more)
-    return replace(made, event_time=made.sequence if at is None else at, epoch=0)
+    return replace(made, event_time=made.sequence, epoch=0)
 
 
 @pytest.fixture
@@ -74,11 +74,12 @@ def test_a_handlers_tables_stay_as_large_and_what_comes_again_has_no_effect(book
         sizes.append(books.db.execute(SIZES).fetchone())
     assert set(sizes[3:]) == {(30, 3, True)} and numbers(site) == [[0, 199]]
     through(of, [fed(n) for n in range(200)])  # from an off-site copy
-    through(of, [fed(200 + n, n) for n in range(200)])  # from a spool
+    resent = [fed(200 + n, n) for n in range(200)]  # from a spool
+    assert through(of, resent) == (list(range(200, 379)), None)  # the others have their notes
     assert books.balances() == {"a": 200}
 
     # The feed's machine was reverted to a snapshot; a log that lost records uses an offset again.
-    reverted, reused = fed(400, 5, amount=1000, at=999), replace(record(6, trade(50)), epoch=1)
+    reverted, reused = fed(400, 5, amount=1000), replace(record(6, trade(50)), epoch=1)
     assert through(of, [reverted]) == ([400], None) and through(of, [reused]) == ([], None)
     assert through(running(books, add, again=True), [reverted]) == ([], None)
     assert books.balances() == {"a": 1250}
@@ -130,13 +131,12 @@ def test_a_row_goes_when_it_is_old_by_counted_time_and_the_log_has_dropped_it(bo
     assert offsets() == [[29, 49]] and numbers(site) == [[0, 49]]
 
 
-def test_only_the_very_numbers_that_were_pruned_pass_for_resends(books, site, monkeypatch):
+def test_only_the_very_numbers_that_were_pruned_become_dead_letters(books, site, monkeypatch):
     """The others are in a partition that is behind, or a dead letter that is retried late."""
     site.begin(handler="billing:handle")
     monkeypatch.setattr(prune, "OFFSETS", 20_000)
     of, edge = running(books, add_all), pruned.BLOCK - 3
     records = [fed(n, edge + 2 * n, amount=-1 if n == 1 else 1) for n in range(6)]
-    records[0].event_time = 2**60
     for one in records:
         through(of, [one])
     site.start = 6
@@ -145,6 +145,6 @@ def test_only_the_very_numbers_that_were_pruned_pass_for_resends(books, site, mo
     through(lenient, [records[1]])
     site.rounds(2, 6)
     assert numbers(site) == [[edge + n, edge + n] for n in range(0, 12, 2)]
-    assert through(of, [fed(9 + n, edge + n) for n in range(11)]) == ([], None)
+    again = [fed(9 + n, edge + n) for n in range(11)]
+    assert through(of, again) == ([9, 11, 13, 15, 17], None)
     assert books.balances() == {"a": 110}
-    assert through(of, [fed(30, edge, at=2**59)]) == ([30], None)

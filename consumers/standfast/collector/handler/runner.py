@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import standfast
 from standfast.collector.handler.function import given
+from standfast.collector.sinks import pruned
 from standfast.collector.sinks.base import Unavailable
 from standfast.collector.sinks.handled import Handled, Known
 from standfast.collector.sinks.postgresql import line
@@ -217,18 +218,19 @@ class Runner:
         attempt = retried.attempt if part[0].offset == retried.offsets.start else 1
         call = _Call(at + len(part), [], [], {}, [])
         is_new, ids = not (known.digests or known.pruned_offsets), set[str]()
+        bits = {} if self._again else known.pruned_numbers
         for record in part:
             verdict = self._unfit(record)
             if not is_new and known.has_note(record) and not self._again:
                 continue
-            if verdict is None and known.pruned_numbers and not self._again:
-                verdict = known.verdict(record)
+            if verdict is None and bits and pruned.has_number(bits, record):
+                verdict = pruned.UNSURE
             if verdict:
                 call.rejected[record.offset] = verdict
                 continue
             public = (attempt == 1 and self._ahead.get(record.offset)) or given(record, attempt)
             call.unnoted.append(public)
-            if verdict is None and public.id not in ids:  # a feed's resend may be in the same list
+            if public.id not in ids:  # a feed's resend may be in the same list
                 ids.add(public.id)
                 call.due.append(public)
         return call

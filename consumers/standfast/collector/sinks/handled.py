@@ -53,7 +53,7 @@ class Known:
     connection: object = None
     digests: dict[Key, list[bytes]] = field(default_factory=dict)
     pruned_offsets: dict[Partition, pruned.Offset] = field(default_factory=dict)
-    pruned_numbers: dict[pruned.BlockKey, pruned.Block] = field(default_factory=dict)
+    pruned_numbers: dict[pruned.BlockKey, bytes] = field(default_factory=dict)
 
     def has_note(self, record: Record) -> bool:
         """Whether this record was handled at this offset."""
@@ -61,11 +61,6 @@ class Known:
         if retired and retired.below.covers(Position(record.offset + 1, record.epoch)):
             return True
         return any(is_digest_of(digest, record) for digest in self.digests.get(record.id, ()))
-
-    def verdict(self, record: Record) -> str | None:
-        """As pruned.Block.verdict."""
-        block = self.pruned_numbers.get(pruned.key_of(record))
-        return block.verdict(record) if block else None
 
 
 @dataclass

@@ -31,7 +31,7 @@ TABLES = (
     "DROP TABLE IF EXISTS runs, outbox, migrations, pruned_offsets, pruned_numbers CASCADE",
     "ALTER TABLE handled ADD COLUMN has_runs BOOLEAN",
     """CREATE TABLE runs (topic_id TEXT NOT NULL, topic TEXT NOT NULL, partition BIGINT NOT NULL,
-        first_offset BIGINT NOT NULL, last_offset BIGINT NOT NULL, feed TEXT, event_time BIGINT,
+        first_offset BIGINT NOT NULL, last_offset BIGINT NOT NULL, feed TEXT,
         stored_at BIGINT NOT NULL, offsets BIGINT[] NOT NULL, numbers BIGINT[] NOT NULL,
         ids UUID[] NOT NULL, line BIGINT GENERATED ALWAYS AS IDENTITY,
         PRIMARY KEY (topic_id, partition, last_offset, line))""",
@@ -48,12 +48,12 @@ TABLES = (
     """CREATE TABLE migrations (name TEXT PRIMARY KEY, sha256 TEXT NOT NULL,
         applied_at TIMESTAMPTZ NOT NULL DEFAULT now())""",
 )
-RUN = "INSERT INTO runs VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?::bigint[], ?::bigint[], ?::uuid[])"
+RUN = "INSERT INTO runs VALUES (?, ?, ?, ?, ?, ?, ?, ?::bigint[], ?::bigint[], ?::uuid[])"
 # As schema.BETWEEN, with the notes beside the whole records of earlier releases.
 BETWEEN = f"""(SELECT ?::text, ?::bigint, ?::bigint, ?::bigint) AS w (id, number, low, high),
-    LATERAL (SELECT "offset", sha256, feed, topic, sequence, event_time, stored_at FROM records
+    LATERAL (SELECT "offset", sha256, feed, topic, sequence FROM records
     WHERE topic_id = w.id AND partition = w.number AND "offset" >= w.low AND "offset" < w.high
-    UNION ALL SELECT "offset", uuid_send(u.id), feed, topic, u.number, event_time, stored_at
+    UNION ALL SELECT "offset", uuid_send(u.id), feed, topic, u.number
     FROM runs, unnest(offsets, numbers, ids) AS u ("offset", number, id)
     WHERE topic_id = w.id AND partition = w.number AND last_offset >= w.low
     AND first_offset < w.high AND last_offset < w.high + {SPAN}
@@ -124,9 +124,8 @@ def runs(topic_id: str, records: Sequence[standfast.Record], now: int) -> Iterat
     ordered = sorted(records, key=lambda r: r.feed or "")
     for (feed, _), group in groupby(ordered, lambda r: (r.feed, r.offset // SPAN)):
         first, *_ = run = list(group)
-        latest = max((r.event_time for r in run if r.event_time is not None), default=None)
         place = topic_id, first.topic, first.partition, first.offset, run[-1].offset
-        yield (*place, feed, latest, now, array(map(attrgetter("offset"), run)), *keys(run))
+        yield (*place, feed, now, array(map(attrgetter("offset"), run)), *keys(run))
 
 
 def outgoing(published: Published, quote: Callable[[str], str]) -> str:
