@@ -249,6 +249,7 @@ def status(**given: Any) -> int:
 
 @command(
     Group.EVERY_DAY,
+    flag("--diff", "also show each file's diff, and the reason for each setting"),
     JSON,
     WITHOUT,
     exits={
@@ -260,7 +261,8 @@ def status(**given: Any) -> int:
 def plan(**given: Any) -> int:
     """Show what a deploy and a roll would change.
 
-    Compares the inventory with the running cluster. It changes nothing.
+    Compares the inventory with the running cluster, and prints a summary, then a line for each
+    change. It changes nothing.
     """
     from standfastctl.tasks.plan import plan
 

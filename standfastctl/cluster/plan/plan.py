@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
 from difflib import unified_diff
 from typing import Any
 
-from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.look_at import WALL
 from standfastctl.cluster.observed.seen import BARE, Snapshot
 from standfastctl.cluster.plan import (
     consent,
@@ -18,7 +15,6 @@ from standfastctl.cluster.plan import (
     left_alone,
     metadata_version,
     occupied,
-    producers,
     racks,
     rights,
     sinks,
@@ -27,20 +23,17 @@ from standfastctl.cluster.plan import (
 )
 from standfastctl.cluster.plan.deployed import LIST, Topics, removed
 from standfastctl.cluster.plan.fold import Told, folded
+from standfastctl.cluster.plan.mends import Mend, Sets, mends
 from standfastctl.cluster.plan.refused import Refusal, refusals
 from standfastctl.cluster.plan.steps import Change, Step, as_staged, sentence, steps
-from standfastctl.cluster.renewal.certificates import authorities, due
-from standfastctl.cluster.renewal.folder import exists
 from standfastctl.cluster.renewal.membership import mismatches, revoking_nobody
 from standfastctl.cluster.roll.due import compared, not_staged
 from standfastctl.cluster.roll.without import held_back
-from standfastctl.cluster.security.identities import Identity, of_machine
 from standfastctl.cluster.settings import values as settings
 from standfastctl.cluster.settings.protocol import PROTOCOL
 from standfastctl.cluster.words import listed
 
-Sets = Mapping[str, Sequence[FileSet]]
-LISTED = "the list of topics and ACLs; see Topics for what changes in Kafka"
+LISTED = "the list of topics and ACLs; what changes in Kafka is listed separately"
 CONTEXT = 4  # lines around a change: a setting's reason stands above it
 
 
@@ -51,13 +44,6 @@ class FileDiff(Told):
     service: str
     file: str
     lines: tuple[str, ...]
-
-
-@dataclass(frozen=True)
-class Mend(Told):
-    """What a deploy puts right beside the files: "kafka.service: does not run, and is started"."""
-
-    what: str
 
 
 @dataclass(frozen=True)
@@ -124,7 +110,7 @@ def plan(
     return Plan(
         install=tuple(bare),
         files=tuple(_files(sets, every, bare)),
-        mends=tuple(_mends(cluster, sets, every, bare)),
+        mends=tuple(mends(cluster, sets, every, bare)),
         topics=(
             *(
                 _topic(cluster, c)
@@ -176,50 +162,6 @@ def _files(sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[FileDiff]:
             if lines:
                 found.append(FileDiff((host,), service, name, tuple(lines)))
     return folded(found)
-
-
-def _mends(cluster: Cluster, sets: Sets, seen: Snapshot, bare: Sequence[str]) -> list[Mend]:
-    found = _identities(cluster, seen, bare)
-    for host, machine in seen.machines.items():
-        if machine.firewall and not machine.firewall.holds and host not in bare:
-            found.append(Mend((host,), "firewall: load its rules"))
-        if host in cluster.producers:
-            for unit in producers.restarts(sets[host], machine):
-                found.append(Mend((host,), f"{unit}: restart now, with its new files"))
-        elif machine.links.get(WALL) and not any(s.service == "firewall" for s in sets[host]):
-            found.append(Mend((host,), "firewall: remove it, since the inventory has none"))
-        for wanted in sets[host] if host not in bare else []:
-            here = machine.set_of(wanted.service)
-            for path in wanted.unlinked(machine.links):
-                found.append(Mend((host,), f"{path}: link it to the current configuration"))
-            if wanted.unit is None:
-                continue
-            if not machine.runs(wanted.unit):
-                if here.good is None:
-                    found.append(Mend((host,), f"{wanted.unit}: start it for the first time"))
-                elif here.current == wanted.fingerprint or host in cluster.producers:
-                    found.append(Mend((host,), f"{wanted.unit}: not running; start it"))
-            if here.good is not None and not machine.is_enabled(wanted.unit):
-                found.append(Mend((host,), f"{wanted.unit}: enable it at boot"))
-    return folded(found)
-
-
-def _identities(cluster: Cluster, seen: Snapshot, bare: Sequence[str]) -> list[Mend]:
-    if not cluster.security or not exists(cluster.security.authority):
-        return []
-    signs, now = authorities(cluster.security.authority), datetime.fromtimestamp(seen.at, UTC)
-    return [
-        Mend((host,), f"identity {identity.name}: {why}; reissue it{_restarted(identity)}")
-        for host, machine in seen.machines.items()
-        if host not in bare
-        for identity, why in due(
-            of_machine(cluster, cluster.managed[host]), machine.identities, signs, now
-        ).items()
-    ]
-
-
-def _restarted(identity: Identity) -> str:
-    return f", and restart {identity.restarts}" if identity.restarts else ""
 
 
 def _topic(cluster: Cluster, change: Mapping[str, Any]) -> Change:

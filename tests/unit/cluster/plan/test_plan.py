@@ -25,11 +25,13 @@ from standfastctl.cluster.observed.seen import (
     Snapshot,
     TopicsSeen,
 )
-from standfastctl.cluster.plan.plan import Mend, Plan, plan
+from standfastctl.cluster.plan.mends import Mend
+from standfastctl.cluster.plan.plan import Plan, plan
 from standfastctl.cluster.plan.steps import after, sentence
 from standfastctl.cluster.security.identities import of_machine
 from standfastctl.connect import authority
-from standfastctl.tasks.plan.plan import as_object, following, kinds, show, topics
+from standfastctl.tasks.plan.plan import as_object, following, topics
+from standfastctl.tasks.plan.screen import kinds, show
 from standfastd.servers.quotas import Quota
 from standfastd.topics import plan as topicplan
 from tests.unit.cluster.plan.plan_base import ALL, HOSTS, lab_with, seen
@@ -48,10 +50,10 @@ def unit_is(found: MachineSeen, unit: str, **state: str) -> MachineSeen:
     return replace(found, units={**found.units, unit: {**found.units[unit], **state}})
 
 
-def shown(found: Plan, width: int = 120) -> str:
+def shown(found: Plan, width: int = 120, diff: bool = False) -> str:
     """What people see."""
     out = io.StringIO()
-    show(found, Console(file=out, width=width, highlight=False))
+    show(found, following(found), Console(file=out, width=width, highlight=False), diff)
     return out.getvalue()
 
 
@@ -476,7 +478,7 @@ def test_the_json_has_the_same_keys_whatever_is_to_be_done() -> None:
 
 
 def test_a_narrow_screen_wraps_sentences_and_no_line_of_a_diff() -> None:
-    text = shown(planned(kafka=RESTART), width=60)
+    text = shown(planned(kafka=RESTART), width=60, diff=True)
     said = text[text.index("Needs a restart") :]
     words = [line for line in said.splitlines() if "kafka.settings." not in line]
     assert all(len(line) <= 60 for line in words), words

@@ -6,7 +6,8 @@ import pytest
 from rich.console import Console
 
 from standfastctl.cluster.plan.plan import plan
-from standfastctl.tasks.plan.plan import as_object, show
+from standfastctl.tasks.plan.plan import as_object
+from standfastctl.tasks.plan.screen import show
 from tests.unit import programs_base
 from tests.unit.cluster.plan.plan_base import running, seen, sets
 from tests.unit.inventory_base import loaded
@@ -46,7 +47,7 @@ def test_it_lists_the_migrations_that_the_running_version_lacks(root, capsys):
     assert as_object(cluster, found)["migrations"] == [
         {"consumer": "billing", "file": name, "staged": False} for name in ("2.sql", "10.sql")
     ]
-    show(found, Console())
+    show(found, "standfastctl deploy", Console())
     assert "billing: 10.sql" in capsys.readouterr().out and not found.refused
     assert [one.staged for one in planned(cluster, stage(before, cluster)).migrations] == [True] * 2
     assert len(planned(cluster, {}).migrations) == 3  # before the first deploy
