@@ -7,8 +7,8 @@ consumers/standfast/collector/handler/runner.py:
       text: reason or record.id in taken
       becomes: reason
     - why: A resend in the same list gets no call.
-      text: and public.id not in ids
-      becomes: ""
+      text: if public.id not in ids
+      becomes: if True
     - why: A rejection stands until its dead letter is sent.
       text: for record in call.due} | taken
       becomes: for record in call.due}
@@ -16,7 +16,7 @@ consumers/standfast/collector/handler/runner.py:
       text: and known.has_note(record)
       becomes: and False
     - why: A resend of a pruned record gets no call.
-      text: verdict = known.verdict(record)
+      text: verdict = pruned.UNSURE
       becomes: pass
     - why: "A failed call's SQL is rolled back."
       text: self._db.undo()
