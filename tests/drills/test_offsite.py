@@ -10,6 +10,7 @@ from contextlib import closing
 
 import pytest
 from confluent_kafka import TopicPartition
+from confluent_kafka.admin import NewTopic
 
 from standfast.common.servers import questions
 from standfast.common.servers.topic_log import offsets_by
@@ -33,7 +34,12 @@ from tests.seaweedfs import LOGIN, Seaweed, program
 from tests.unit.offsite_base import IDENTITY, RECIPIENT
 
 pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="release", on="three")
-TELLER = {"writes": ["orders"], "reads": ["orders"], "transactional": "teller-"}
+TELLER = {
+    "writes": ["orders"],
+    "reads": ["orders"],
+    "transactional": "teller-",
+    "creates": ["own-*"],
+}
 
 
 def raw(cluster):
@@ -67,6 +73,8 @@ def test_the_site_is_destroyed_and_the_log_comes_back(cluster, tmp_path, figure)
         print(went_well(fab(inventory, "preflight")).text)
         staged(inventory)
         assert deploy(inventory).changes == 0
+        admin, short = connect.admin(old), {"retention.ms": "3600000"}  # held until the release
+        admin.create_topics([NewTopic("own-counts", 1, 3, config=short)])["own-counts"].result(LONG)
         went_well(fab(inventory, "identity", "teller"))
         shutil.copytree(old.security.authority / "teller", tmp_path / "teller")
         with (tmp_path / "teller" / JAVA).open("a") as settings:
