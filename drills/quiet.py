@@ -15,7 +15,7 @@ import yaml
 
 from drills import monitor
 from standfastctl import connect
-from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.sizes import parse_heap
 from standfastctl.demo.deploys import deploy
@@ -50,7 +50,7 @@ def main() -> int:
 
 def quiet(cluster: Cluster, folder: Path, seconds: float, rest: float) -> list[str]:
     """Deploy and roll other heap sizes in and out for `seconds`. Returns what was wrong."""
-    tree = strict_yaml.read(cluster.path)
+    tree = merged(cluster.path).tree
     tree["kafka"]["heap"] = "400M"
     section = cluster.quorum.service.removeprefix("kafka-")
     tree.setdefault(section, {})["heap"] = f"{parse_heap(cluster.quorum.heap) // 2**20 + 4}M"

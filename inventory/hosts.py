@@ -3,11 +3,15 @@ of its groups.
 """
 
 from standfastctl import connect as _connect
+from standfastctl import request as _request
+from standfastctl.cluster.inventory.environments import keep_apart as _keep_apart
 from standfastctl.errors import ending as _ending
 from standfastctl.tasks.plan import try_clients as _tryclients
 
 with _ending("deploy"):  # pyinfra would print a traceback
     _cluster = _connect.begin("deploy to", may_be_new=True)
+    if not _request.current().repairs:
+        _keep_apart(_cluster.path)
     _tryclients.check(_cluster)
     _connect.carry_pyinfra(_cluster)
 

@@ -47,19 +47,35 @@ RECORDS = (
         "the SSH user, who needs sudo without a password (default: as ssh would choose)",
     ),
     option("--ssh-config FILE", "an SSH client configuration to use instead of ~/.ssh/config"),
-    option("--metadata METADATA", "zookeeper, with Kafka 3.9, or kraft, with Kafka 4", "zookeeper"),
+    option("--metadata METADATA", "zookeeper, with Kafka 3.9 (default), or kraft, with Kafka 4"),
+    option("--environment NAME", "the inventory's name (default: production)"),
     needs_inventory=False,
 )
 def init(folder: str, **given: Any) -> int:
-    """Create a project folder with an inventory.
+    """Create a project folder with an inventory, or add an environment to one.
 
     Writes `inventory/production.yml`, a `.gitignore`, an example handler with its test, and an
     example check. With `--hosts` the inventory needs no editing. It overwrites nothing, and
     contacts no machine.
+
+    In an existing project, `--environment staging --hosts …` writes only `inventory/staging.yml`,
+    which extends what is there.
     """
     from standfastctl import init
 
     return init.main(Path(folder), **given)
+
+
+@command(Group.SET_UP, JSON, exits={0: "it is valid", 2: "it is invalid"})
+def inventory(**given: Any) -> int:
+    """Check the inventory, and print it merged with what it extends.
+
+    It contacts no machine, and reads no secret. The alarms' addresses, the arguments of commands
+    and the values that look like secrets are printed as `[removed]`.
+    """
+    from standfastctl.tasks.monitoring import inventory
+
+    return inventory.main(**given)
 
 
 @command(

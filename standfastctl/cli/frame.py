@@ -56,6 +56,9 @@ def _checked(context: click.Context, parameter: click.Parameter, value: object) 
 
 
 def _completed(_: click.Context, parameter: click.Parameter, typed: str) -> list[CompletionItem]:
+    if parameter.name == "inventory":
+        names = [one.stem for one in project.nearest() if one.stem.startswith(typed)]
+        return [*map(CompletionItem, names)] or [CompletionItem(typed, "file")]
     is_path = (parameter.metavar or str(parameter.name)).upper() in ("FILE", "FILES", "DIR", "KEY")
     return [CompletionItem(typed, "file")] * is_path
 
@@ -99,7 +102,8 @@ def wait(seconds: int, text: str = "how long a service may take to become health
 YES = flag("-y --yes", "do not ask for confirmation")
 DRY = flag("--dry", "show what would be done, and change nothing")
 INVENTORY = option(
-    "--inventory FILE", "the cluster's inventory; default: $INVENTORY, or the project's only one"
+    "--inventory NAME",
+    "an environment or its file; default: $INVENTORY, or the project's only one",
 )
 INVENTORY.multiple, INVENTORY.default, INVENTORY.callback = True, (), None
 
@@ -216,8 +220,11 @@ def operation(
             taken = {key: given.pop(key) for key in ("dry", "yes", "wait") if key in given}
             if isinstance(result := body(**given), int):
                 return result
+            from standfastctl.cluster.inventory.environments import keep_apart
             from standfastctl.tasks import runner
 
+            if group is not Group.RECOVERY:  # a mistake in staging's file must not hold that up
+                keep_apart(Path(os.environ[project.INVENTORY]))
             return runner.run(str(click.get_current_context().command.name), result, **taken)
 
     return declare
@@ -226,7 +233,7 @@ def operation(
 def _choose(name: str, named: tuple[str, ...], needed: bool) -> bool:
     """Select the inventory. Return whether a command without --inventory would act on another."""
     if len(named) > 1 or any(not one or one.startswith("-") for one in named):
-        raise click.UsageError("Give --inventory once, with a file.")
+        raise click.UsageError("Give --inventory once, with a name or a file.")
     other = any(map(project.is_another, named))
     try:
         if (inventory := "".join(named) or os.environ.get(project.INVENTORY, "")) or needed:

@@ -12,10 +12,13 @@ from standfastctl.errors import CommandError
 
 @dataclass(frozen=True)
 class Problem:
-    """`path` is the place inside the inventory (`topics.trades.partitions`), "" for all of it."""
+    """`path` is the place inside the inventory (`topics.trades.partitions`), "" for all of it.
+    `place` is the FILE:LINE that the value came from, if that is known.
+    """
 
     path: str
     message: str
+    place: str = ""
 
     def __str__(self) -> str:
         text = f"{self.path}: {self.message}" if self.path else self.message
@@ -31,7 +34,7 @@ class InventoryError(CommandError):
     def __init__(self, problems: Iterable[Problem], file: Path | str) -> None:
         self.problems = list(problems)
         self.file = file
-        super().__init__("\n".join(f"{file}: {problem}" for problem in self.problems))
+        super().__init__("\n".join(f"{one.place or file}: {one}" for one in self.problems))
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from standfast import clients, textfile
-from standfastctl import request
+from standfastctl import project, request
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import Cluster, Migrating, Securing
@@ -44,7 +44,7 @@ def cluster() -> Cluster:
         raise UsageError(
             "no inventory: name one with --inventory FILE, or make one: standfastctl init DIR"
         )
-    path = Path(os.environ.get("INVENTORY") or HOME / "inventory" / "lab.yml")
+    path = project.find(os.environ.get("INVENTORY") or str(HOME / "inventory" / "lab.yml"))
     found = load(path)
     away = request.names(os.environ.get(WITHOUT, ""))
     for name in sorted(away - found.machines.keys()):

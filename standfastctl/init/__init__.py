@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ipaddress
-import json
 import os
 import re
 import shlex
@@ -12,19 +11,21 @@ import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import jinja2
 
 from standfastctl.cluster.inventory.check_unsupported import IPV6, IPV6_ADDRESS
+from standfastctl.cluster.inventory.extend import as_text
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.inventory.strict_yaml import read
 from standfastctl.cluster.problems import InventoryError, shown
 from standfastctl.cluster.reassignment import advice
 from standfastctl.errors import RefusedError, ToolError, UsageError
+from standfastctl.init.environment import add
 from standfastctl.paths import HOME
-from standfastctl.project import IGNORED
+from standfastctl.project import IGNORED, inventories
 
-INVENTORY = "inventory/production.yml"
 EXAMPLE = "inventory/production.example.yml"
 COPIED = (EXAMPLE, "inventory/schema.json", "inventory/checks/test_example.py")
 HANDLER = ("large_trades.py", "test_large_trades.py")
@@ -43,13 +44,22 @@ def main(
     witnesses: str,
     user: str,
     ssh_config: str,
-    metadata: str = "zookeeper",
+    metadata: str = "",
+    environment: str = "",
 ) -> int:
-    """Write the project, print the next steps, and return 0. Raises UsageError on a wrong option.
-    Raises RefusedError if a file is in the way.
+    """Write the project, or add an `environment` to it; print the next steps, and return 0. Raises
+    UsageError on a wrong option. Raises RefusedError if a file is in the way.
     """
     folder = folder.expanduser()
-    if metadata not in ARCHIVES:
+    if environment and not re.fullmatch(r"[a-z][a-z0-9-]{0,30}", environment):
+        what = "must be up to 31 lower-case letters, digits and hyphens, such as staging"
+        raise UsageError(f"--environment: {what}; is {shown(environment)}")
+    if inventories(folder) and not environment:
+        again = "name a new folder, or add to it with --environment NAME --hosts HOSTS"
+        raise RefusedError(f"nothing was written: {folder} is a project already", again)
+    if inventories(folder) and not hosts:
+        raise UsageError("--environment needs --hosts in an existing project")
+    if metadata and metadata not in ARCHIVES:
         raise UsageError(f"--metadata: must be {' or '.join(ARCHIVES)}, is {shown(metadata)}")
     brokers = _machines("--hosts", hosts or PLACEHOLDERS, "kafka")
     voters = _machines("--witnesses", witnesses, "witness")
@@ -62,39 +72,49 @@ def main(
         raise UsageError(f"--ssh-config: there is no file {ssh_config}")
     machines = [*brokers, *voters]
     options = [_ssh_options(name, address, config) for name, address in machines]
-    ssh = [f"user: {_scalar(user)}"] if user else []
+    ssh = {"user": user} if user else {}
     if config:
         inside = config.is_relative_to(folder.resolve())
-        ssh += [f"config: {_scalar(config.relative_to(folder.resolve()) if inside else config)}"]
+        ssh["config"] = str(config.relative_to(folder.resolve()) if inside else config)
     sources = {_source(address) for _, address in machines} if hosts else {None}
+    controllers = sorted(filter(None, sources))
+    ports = sorted({int(one["port"]) for one in options})
+    voting = 5 if len(brokers) >= 5 and not voters else 3
+    entries = _entries(brokers, voters, voting)
+    if inventories(folder):
+        wall = {"controllers": controllers, "ssh_ports": ports}
+        own = {"name": environment, "metadata": metadata, "firewall": wall}
+        add(folder, own | ({"ssh": ssh} if ssh else {}) | entries)
+        return 0
+    metadata, environment = metadata or "zookeeper", environment or "production"
+    inventory = f"inventory/{environment}.yml"
     template = Path(__file__).with_name("production.yml.j2").read_text("utf-8")
     text = jinja2.Template(template, trim_blocks=True, keep_trailing_newline=True).render(
-        ssh=f"{{{', '.join(ssh)}}}",
-        controllers=sorted(filter(None, sources)) or [PLACEHOLDER_NETWORK],
-        ports=sorted({int(one["port"]) for one in options}),
+        environment=environment,
+        ssh=_flow(ssh),
+        controllers=controllers or [PLACEHOLDER_NETWORK],
+        ports=ports,
         example=read(HOME / EXAMPLE),
         metadata=metadata,
         archive=ARCHIVES[metadata],
-        hosts=brokers,
-        witnesses=voters,
-        voting=5 if len(brokers) >= 5 and not voters else 3,
+        machines={key: {n: _flow(one) for n, one in of.items()} for key, of in entries.items()},
     )
     copies = {name: (HOME / name).read_text("utf-8") for name in COPIED}
     for name in HANDLER:
         copies[f"app/{name}"] = Path(__file__).with_name(f"{name}.j2").read_text("utf-8")
-    files = {INVENTORY: text, **copies, ".gitignore": IGNORED}
-    _validate(files)
+    files = {inventory: text, **copies, ".gitignore": IGNORED}
+    _validate(files, inventory)
     _write(folder, files)
     print(f"Created in {folder}:", *files, sep="\n  ")
     for line in advice.of_size(metadata, len(brokers), "init again with --metadata kraft"):
         print(line)
     steps = [] if folder.resolve() == Path.cwd() else [f"cd {shlex.quote(str(folder))}"]
     if not hosts:
-        steps.append(f"# edit {INVENTORY}: the hosts' addresses, and firewall.controllers")
+        steps.append(f"# edit {inventory}: the hosts' addresses, and firewall.controllers")
     elif None in sources or any({"proxyjump", "proxycommand"} & one.keys() for one in options):
         steps.append(
             "# this machine has no direct route to every host: add the address that they see SSH\n"
-            f"  # come from to firewall.controllers in {INVENTORY}"
+            f"  # come from to firewall.controllers in {inventory}"
         )
     steps += [f"standfastctl {name}" for name in NEXT]
     print("Next:", *steps, sep="\n  ")
@@ -127,6 +147,22 @@ def _machines(option: str, text: str, stem: str) -> Machines:
     return found
 
 
+def _entries(brokers: Machines, voters: Machines, voting: int) -> dict[str, dict[str, Any]]:
+    """Return the sections `hosts` and `witnesses`. The first `voting` hosts vote."""
+    names = [name for name, _ in (*brokers, *voters)]
+    if twice := [name for name in names if names.count(name) > 1]:
+        raise UsageError(f"two machines are named {twice[0]}: give each its own name")
+    hosts = {
+        name: {"address": address, "broker_id": n} | ({"voter_id": n} if n <= voting else {})
+        for n, (name, address) in enumerate(brokers, 1)
+    }
+    witnesses = {
+        name: {"address": address, "voter_id": n}
+        for n, (name, address) in enumerate(voters, voting + 1)
+    }
+    return {"hosts": hosts} | ({"witnesses": witnesses} if witnesses else {})
+
+
 def _ssh_options(name: str, address: str, config: Path | None) -> dict[str, str]:
     """Return what ssh's configuration has for a machine, by its name and then by its address."""
     command = ["ssh", "-T", "-G", *(["-F", str(config)] if config else [])]
@@ -155,17 +191,16 @@ def _source(address: str) -> str | None:
     return None if ipaddress.IPv4Address(source).is_loopback else source
 
 
-def _scalar(value: object) -> str:
-    text = str(value)
-    return text if re.fullmatch(r"[a-z/][\w/.-]*", text) else json.dumps(text, ensure_ascii=False)
+def _flow(entry: dict[str, Any]) -> str:
+    return as_text(entry).strip()
 
 
-def _validate(files: Mapping[str, str]) -> None:
+def _validate(files: Mapping[str, str], inventory: str) -> None:
     """Raise UsageError unless the inventory passes the checks of every other command."""
     with tempfile.TemporaryDirectory() as trial:
         _write(Path(trial), files)
         try:
-            load(Path(trial, INVENTORY), Path(trial))
+            load(Path(trial, inventory), Path(trial))
         except InventoryError as error:
             raise UsageError(
                 "\n".join([*map(str, error.problems), "nothing was written"])

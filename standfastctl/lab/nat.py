@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.model import Ports
 from standfastctl.cluster.networking import is_address
 from standfastctl.lab import network
@@ -105,7 +105,7 @@ def _hosts_file(plan: Plan) -> Path:
 
 def _forwards(plan: Plan) -> Mapping[tuple[str, int], str]:
     """Return the "address:port" that each external name or address and port leads to."""
-    inventory = strict_yaml.read(Path(plan.source))
+    inventory = merged(Path(plan.source)).tree
     listener = (inventory.get("ports") or {}).get("kafka_external", Ports.kafka_external)
     found = {}
     for name, entry in inventory["hosts"].items():

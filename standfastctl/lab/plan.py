@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.problems import InventoryError
 from standfastctl.cluster.sizes import parse_size
 from standfastctl.lab.shell import Usage
@@ -109,7 +109,7 @@ def load(path: str | Path) -> Plan:
     """Read the lab out of an inventory; LabError names the first key that is wrong."""
     source = str(path)
     try:
-        inventory = strict_yaml.read(Path(path))
+        inventory = merged(Path(path)).tree
     except InventoryError as error:
         raise Usage(source, str(error.problems[0])) from None
     return _plan(inventory, source)

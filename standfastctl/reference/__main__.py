@@ -10,14 +10,14 @@ from standfastctl.cluster.monitoring import pages as monitoring
 from standfastctl.cluster.settings import pages as settings
 from standfastctl.paths import HOME, INSTALLED
 from standfastctl.reference import commands_page, inventory_page
-from standfastctl.reference.schema import schema
+from standfastctl.reference.schema import for_editors, schema
 
 
 def files() -> dict[Path, str]:
     """Return the text that each generated file should have."""
     inventory = schema()
     return {
-        HOME / "inventory/schema.json": json.dumps(inventory, indent=1) + "\n",
+        HOME / "inventory/schema.json": json.dumps(for_editors(inventory), indent=1) + "\n",
         HOME / "docs/reference/inventory.md": inventory_page.text(inventory),
         HOME / "docs/reference/commands.md": commands_page.text(),
         settings.TARGET: settings.text(),

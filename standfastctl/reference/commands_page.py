@@ -14,7 +14,7 @@ HEAD = """\
 <!-- Generated from standfastctl/cli/commands.py by `python -m standfastctl.reference`. -->
 
 ```
-standfastctl [--inventory FILE] COMMAND [OPTIONS]
+standfastctl [--inventory NAME] COMMAND [OPTIONS]
 ```
 
 `standfastctl --help` lists the commands, and `standfastctl COMMAND --help` shows one of them.
@@ -24,11 +24,12 @@ standfastctl [--inventory FILE] COMMAND [OPTIONS]
 
 The first of these applies:
 
-1. `--inventory FILE`, before or after the command.
+1. `--inventory`, before or after the command: a file, or an
+   [environment](../operate/environments.md), such as `staging` for `inventory/staging.yml`.
 2. The environment variable `INVENTORY`.
 3. The only `inventory/*.yml` in the working directory or the nearest folder above it that has one.
-   `*.example.yml` does not count. With several, the command lists them and exits with 2. In a
-   checkout the default is the lab, `inventory/lab.yml`.
+   `*.example.yml` and shared files do not count. With several, the command lists them and exits
+   with 2. In a checkout the default is the lab, `inventory/lab.yml`.
 
 The project folder is the one above `inventory/`. It holds `build/` and `journal/`, and the
 inventory's relative paths begin there. An inventory outside an `inventory/` folder has its own

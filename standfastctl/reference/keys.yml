@@ -3,6 +3,7 @@
 # After a change: python -m standfastctl.reference
 
 Inventory:
+  extends: The file from which it [inherits](../operate/environments.md), relative to this one. Required keys may then be there.
   name: "The cluster's name: up to 31 lower-case letters, digits and hyphens. It cannot be changed later."
   ssh: How the control node logs in to the machines.
   promise: Retention and data volume, from which the brokers' retention and the disk check follow.

@@ -7,7 +7,7 @@ Pydantic's own schema would describe the parsed values: a size as an integer, no
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
 from pathlib import Path
 from types import NoneType, UnionType
@@ -55,6 +55,7 @@ def schema() -> Schema:
     types |= {"hardened": str | None, "accept_risk": tuple[draft.AcceptRisk, ...]}
     types["foreign"] = tuple[str, ...]
     sections = {key: _nullable(_of(types[key])) for key in draft.OPTIONAL}
+    sections["extends"] = _of(Path)
     sections["metadata"] = _of(types["metadata"]) | {"default": draft.Draft.metadata}
     required = {key: _of(_without_none(types[key])) for key in draft.REQUIRED}
     return {
@@ -66,6 +67,37 @@ def schema() -> Schema:
         "then": {"required": ["security"]},
         "else": {"required": ["zookeeper"], "properties": {"zookeeper": {"type": "object"}}},
     }
+
+
+def for_editors(whole: Schema) -> Schema:
+    """Return the schema of any file: one that extends another, or is shared, may leave keys out."""
+    shared = {"not": {"anyOf": [{"required": ["name"]}, {"required": ["hosts"]}]}}
+    rules = {key: whole[key] for key in ("properties", "required", "if", "then", "else")}
+    head = {key: value for key, value in whole.items() if key not in ("then", "else")}
+    partial = {"anyOf": [{"required": ["extends"]}, shared]}
+    return _mapped(head, _partial) | {"if": partial, "else": _mapped(rules, _bare)}
+
+
+def _mapped(of: Schema, change: Callable[[Schema], Schema]) -> Schema:
+    found = dict(of)
+    if "properties" in of:
+        found["properties"] = {k: _mapped(one, change) for k, one in of["properties"].items()}
+    if isinstance(of.get("additionalProperties"), dict):
+        found["additionalProperties"] = _mapped(of["additionalProperties"], change)
+    if "anyOf" in of:
+        found["anyOf"] = [_mapped(one, change) for one in of["anyOf"]]
+    return change(found)
+
+
+def _partial(of: Schema) -> Schema:
+    found = {key: value for key, value in of.items() if key != "required"}
+    return _nullable(found) if found.keys() & {"type", "enum"} else found
+
+
+def _bare(of: Schema) -> Schema:
+    """Keep what `_partial` has taken away."""
+    kept = ("properties", "additionalProperties", "anyOf", "required", "if", "then", "else")
+    return {key: value for key, value in of.items() if key in (*kept, "type", "enum")}
 
 
 def _of(hint: Any) -> Schema:
@@ -141,6 +173,6 @@ def _without_none(hint: Any) -> Any:
 def _nullable(found: Schema) -> Schema:
     """Also allow a key that is written without a value."""
     if "enum" in found:
-        return found | {"enum": [*found["enum"], None]}
+        return found | {"enum": list(dict.fromkeys([*found["enum"], None]))}
     types = [found["type"]] if isinstance(found["type"], str) else found["type"]
     return found | {"type": list(dict.fromkeys([*types, "null"]))}

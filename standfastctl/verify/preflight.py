@@ -17,6 +17,7 @@ from standfastctl.archives.errors import BuildError
 from standfastctl.cluster.files.render import Artifact, Artifacts, file_sets
 from standfastctl.cluster.health import machines as machine_health
 from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.inventory.environments import keep_apart
 from standfastctl.cluster.model import Cluster, PostgresqlSink
 from standfastctl.cluster.observed.seen import ClockSeen
 from standfastctl.cluster.plan import occupied
@@ -232,6 +233,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def run(as_json: bool = False) -> int:
     """Check the machines, print the results, and return the exit code."""
     cluster = connect.begin("preflight of", may_be_new=True)
+    keep_apart(cluster.path)
     began = time.monotonic()
     try:
         done = Preflight(cluster)

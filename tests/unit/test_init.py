@@ -22,7 +22,7 @@ def create(tmp_path, monkeypatch):
 
     def create(hosts=THREE, witnesses="", user="", **more):
         init.main(tmp_path / "new", hosts, witnesses, user, str(config), **more)
-        return load(tmp_path / "new" / init.INVENTORY, tmp_path / "new")
+        return load(tmp_path / "new" / "inventory/production.yml", tmp_path / "new")
 
     return create
 
@@ -116,3 +116,62 @@ def test_a_failed_write_leaves_no_file_behind(tmp_path, monkeypatch):
     with pytest.raises(OSError, match="No space"):
         init._write(tmp_path, {"a": "1", "b": "2"})
     assert list(tmp_path.iterdir()) == []
+
+
+# --- one more environment ---
+
+OTHERS = "10.1.0.11,10.1.0.12,10.1.0.13"
+
+
+def add(tmp_path, name="staging", hosts=OTHERS, witnesses="", **more):
+    init.main(tmp_path / "new", hosts, witnesses, "", "", environment=name, **more)
+    return tmp_path / f"new/inventory/{name}.yml"
+
+
+def test_an_added_environment_has_at_most_12_lines_and_gets_a_new_topic(create, tmp_path):
+    production = create()
+    staging = add(tmp_path, witnesses="10.1.0.14,10.1.0.15")
+    assert len(staging.read_text().splitlines()) <= 12
+    text = production.path.read_text().replace("topics:\n", "topics:\n  new: {partitions: 1}\n", 1)
+    production.path.write_text(text)
+    cluster = load(staging, tmp_path / "new")
+    assert (cluster.name, len(cluster.voters), "new" in cluster.topics) == ("staging", 5, True)
+    assert cluster.security.authority != production.security.authority
+    assert len(project.inventories(tmp_path / "new")) == 2
+    third = add(tmp_path, "qa", OTHERS.replace("10.1.", "10.2."))
+    assert "extends: production.yml" in third.read_text()
+
+
+def test_an_added_environment_has_nothing_that_is_productions(
+    create, tmp_path, capsys, monkeypatch
+):
+    production = create().path
+    more = """sinks:
+  db: {kind: postgresql, host: db.test, database: real, user: u, password_file: real, authority: ca}
+"""
+    text = production.read_text().replace("sinks:\n", more)
+    text = text.replace("    files: [app]\n", "    files: [app]\n    secrets: {KEY: real}\n")
+    production.write_text(f"{text}alert: {{webhook: 'https://pager.test/real'}}\n")
+    monkeypatch.setattr(init, "_source", lambda _: "10.1.9.5")
+    cluster = load(add(tmp_path), tmp_path / "new")
+    assert "real" not in repr(cluster) and "db.test" not in repr(cluster)
+    assert cluster.firewall.controllers == ("10.0.9.5", "10.1.9.5")
+    assert "sinks.db.host" in capsys.readouterr().out, "it is left to edit"
+
+
+@pytest.mark.parametrize(
+    "given",
+    [{"hosts": THREE}, {"hosts": ""}, {"hosts": "10.1.0.11"}, {"name": "../x"}, {"name": ""},
+     {"name": "production"}, {"metadata": "kraft"}],
+)  # fmt: skip
+def test_a_wrong_environment_is_not_added(given, create, tmp_path):
+    create()
+    before = {path: path.read_bytes() for path in tmp_path.rglob("*.yml")}
+    with pytest.raises((UsageError, RefusedError)):
+        add(tmp_path, **given)
+    assert {path: path.read_bytes() for path in tmp_path.rglob("*.yml")} == before
+
+
+def test_a_new_projects_first_environment_can_be_named(create, tmp_path):
+    assert load(add(tmp_path), tmp_path / "new").name == "staging"
+    assert [path.name for path in project.inventories(tmp_path / "new")] == ["staging.yml"]

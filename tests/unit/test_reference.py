@@ -106,6 +106,20 @@ def test_schema_and_loader_both_accept(path, value):
     assert draft(inventory, HOME).problems == []
 
 
+@pytest.mark.parametrize(
+    ("valid", "part"),
+    [
+        (True, {"extends": "a.yml", "name": "b", "kafka": {"heap": "1G"}, "offsite": None}),
+        (True, {"extends": "a.yml", "sinks": {"a": {"host": "b"}}, "consumers": {"c": None}}),
+        (True, {key: EXAMPLE[key] for key in ("promise", "topics")}),
+        (False, {"extends": "a.yml", "kafka": {"haep": "1G"}}),
+        (False, {"extends": ["a.yml"]}),
+    ],
+)
+def test_the_schema_takes_a_file_that_extends_or_is_shared(valid, part):
+    assert VALIDATOR.is_valid(part) == valid
+
+
 def test_a_key_without_a_description_fails(monkeypatch):
     described = copy.deepcopy(schema.descriptions())
     del described["Host"]["rack"]

@@ -209,7 +209,7 @@ def _sections(d: Draft) -> None:
     known = (*REQUIRED, *OPTIONAL)
     for key in d.raw:
         if key not in known:
-            d.problem(key, f"unknown key{no_such(key, known, 'known here:')}")
+            d.problem(key, f"unknown key{no_such(key, ('extends', *known), 'known here:')}")
     for key in d.required:
         if d.raw.get(key) in (None, {}, ""):
             verb = "is empty" if key in d.raw else "is missing"

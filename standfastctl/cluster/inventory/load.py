@@ -8,9 +8,8 @@ from typing import TypeVar
 
 from standfastctl.cluster.inventory import check_machines, check_settings, check_unsupported
 from standfastctl.cluster.inventory.draft import Draft, draft
-from standfastctl.cluster.inventory.strict_yaml import read
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.model import Alert, Cluster, Controller, Topic
-from standfastctl.cluster.problems import InventoryError
 from standfastctl.paths import PROJECT
 
 E = TypeVar("E")
@@ -23,13 +22,13 @@ def load(path: Path, root: Path = PROJECT) -> Cluster:
     Paths in the inventory are relative to `root`, the repository. Raises InventoryError with every
     problem found.
     """
-    shown = path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
-    d = draft(read(path, shown), root)
+    found = merged(path)
+    d = draft(found.tree, root)
     check_machines.check(d)
     risks = check_settings.check(d)
     check_unsupported.check(d)
     if d.problems:
-        raise InventoryError(dict.fromkeys(d.problems), shown)
+        raise found.error(d.problems)
     return _cluster(d, path.resolve(), risks)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import is_dataclass
 from pathlib import Path
@@ -20,6 +20,7 @@ _NULL, _BOOL, _INT, _FLOAT = (
 )
 
 
+Key = tuple[str, ...]  # the names that lead to a value; that of a list's first item is "[0]"
 MOST_VALUES = 100_000
 # libyaml and PyYAML read some texts with these characters differently.
 ODD = re.compile(r"[\t\ufeff]|^[^#\n]*[?!%]|[|>][-+0-9]*#", re.MULTILINE)
@@ -105,6 +106,19 @@ def read(path: Path, shown_as: Path | str | None = None) -> dict[str, Any]:
         return tree
     no_mapping = Problem("", "must be a mapping such as inventory/production.example.yml")
     raise InventoryError(problems or [no_mapping], shown_as or path)
+
+
+def nodes(path: Path) -> dict[Key, tuple[int, yaml.Node]]:
+    """Return the line and the node of each key in a file that `read` has accepted."""
+
+    def walk(node: object, above: Key) -> Iterator[tuple[Key, tuple[int, yaml.Node]]]:
+        for index, item in enumerate(node.value if isinstance(node, yaml.CollectionNode) else ()):
+            first, value = item if isinstance(item, tuple) else (item, item)
+            key = (*above, first.value if isinstance(item, tuple) else f"[{index}]")
+            yield key, (first.start_mark.line + 1, value)
+            yield from walk(value, key)
+
+    return dict(walk(_composed(path), ()))
 
 
 def _composed(path: Path) -> yaml.Node | Problem:

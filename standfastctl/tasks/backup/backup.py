@@ -16,6 +16,7 @@ from typing import Any
 from standfast.textfile import sync_folder
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import SETS
+from standfastctl.cluster.inventory.extend import standalone
 from standfastctl.cluster.inventory.program_files import files_of
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.sizes import show_size
@@ -119,7 +120,8 @@ def files(cluster: Cluster) -> dict[str, bytes]:
         paths += [file.path for file in files_of(own, PROJECT).values()]
         paths += [PROJECT / own.requirements] if own.requirements else []
     secrets = {path.resolve() for path in _secrets(cluster)} - {cluster.path}
-    return _read([path for path in paths if path and path.resolve() not in secrets])
+    found = _read([path for path in paths if path and path.resolve() not in secrets])
+    return found | {_stored_as(cluster.path): standalone(cluster.path)}
 
 
 def _secrets(cluster: Cluster) -> list[Path]:

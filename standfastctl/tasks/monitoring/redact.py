@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from standfastctl.cluster.files.program import GONE, SHORTEST, secret_texts
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.inventory.program_files import LARGEST_TEXT, files_of
 from standfastctl.cluster.model import Alert, Cluster, Script
 from standfastctl.connect import authority
@@ -46,7 +47,8 @@ VALUE = re.compile(
     r"|://[^\s/:@]*:([^\s/]+)@",
     re.I,
 )
-COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign")  # keys of the inventory
+# The inventory's keys that hold a command.
+COMMANDS = ("command", "fence", "passphrase", "decrypt", "sign", "before", "after")
 
 
 def known(cluster: Cluster) -> set[str]:
@@ -71,7 +73,8 @@ def known(cluster: Cluster) -> set[str]:
 
 def _files(cluster: Cluster) -> list[str]:
     """The texts in which a user writes secrets: a script may log one without its name."""
-    paths = [cluster.path, *(monitor.alertmanager for monitor in cluster.monitors.values())]
+    paths = [monitor.alertmanager for monitor in cluster.monitors.values()]
+    paths += [layer.path for layer in merged(cluster.path).layers]
     for program in cluster.programs.values():
         files = files_of(program, PROJECT).values()
         paths += [file.path for file in files if file.size <= LARGEST_TEXT]

@@ -17,7 +17,7 @@ from standfastctl import connect
 from standfastctl.cluster.files.layout import ALERTS, GUARDED, ROLLS, SETS
 from standfastctl.cluster.files.program import GONE
 from standfastctl.cluster.files.templating import as_yaml
-from standfastctl.cluster.inventory import strict_yaml
+from standfastctl.cluster.inventory import extend
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.system.shell import sh
 from standfastctl.errors import CommandError, UsageError
@@ -128,7 +128,7 @@ def texts(cluster: Cluster, since: float, secrets: set[str]) -> dict[str, str]:
         print(f"standfast: {line}", file=sys.stderr)
     about = [f"{cluster.name}, {lock.revision()}, by {lock.me()}", seen["headline"]]
     lines = timeline.lines(cluster, merged(sight.events))
-    inventory = strict_yaml.read(cluster.path)  # a comment may hold anything
+    inventory = extend.merged(cluster.path).tree  # a comment may hold anything
     return {
         "README.txt": redact.redacted("\n".join([*about, *unread, ABOUT]), secrets),
         "page.html": draw.page(gather.config(cluster), sight),

@@ -35,6 +35,7 @@ from typing import Any
 
 from standfastctl import connect, resume
 from standfastctl.cluster.files.render import FileSet
+from standfastctl.cluster.inventory.environments import keep_apart
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
@@ -57,6 +58,7 @@ def main(as_json: bool, diff: bool) -> int:
     """Plan, print it, and return the exit code."""
     try:
         cluster = connect.begin("plan for", may_be_new=True)
+        keep_apart(cluster.path)
         try_clients.check(cluster)
         connect.ssh_files(cluster)  # invalid settings must end this thread, not a query's
         sets = rendered(cluster, producers=True, partly=False)

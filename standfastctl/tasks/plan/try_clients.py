@@ -10,8 +10,9 @@ import os
 
 from standfast import clients
 from standfast.errors import UserError
+from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.problems import InventoryError, Problem
+from standfastctl.cluster.problems import Problem
 from standfastctl.cluster.settings.values import Setting, consumer_settings, producer_settings
 
 
@@ -24,7 +25,7 @@ def check(cluster: Cluster) -> None:
     if absent:
         os.environ[clients.IDENTITY] = str(own)
     if wrong:
-        raise InventoryError([Problem("", one) for one in wrong], cluster.path)
+        raise merged(cluster.path).error(Problem(*one.split(": ", 1)) for one in wrong)
 
 
 def problems(cluster: Cluster) -> list[str]:

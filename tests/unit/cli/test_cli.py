@@ -82,9 +82,39 @@ def test_no_inventory_and_several_are_wrong_usage(run, tmp_path):
     assert code == 2 and "standfastctl init DIR" in said
     touch(tmp_path, "inventory/lab.yml", "inventory/b.yaml")
     code, said = run("status")
-    assert code == 2 and "--inventory inventory/lab.yml" in said and "inventory/b.yaml" in said
+    assert code == 2 and "--inventory lab\n" in said and "--inventory b\n" in said
     touch(tmp_path, "deploy.py")  # a checkout
     assert run("plan")[1].startswith(f"{tmp_path}/inventory/lab.yml ")
+
+
+def test_an_environment_has_a_short_name_and_a_shared_file_is_none(run, tmp_path, monkeypatch):
+    folder = tmp_path / "inventory"
+    touch(tmp_path, "inventory/checks/x.py", "inventory/checks/staging/x")
+    (folder / "shared.yml").write_text("topics: {name: {partitions: 1}}")
+    (folder / "staging.yml").write_text("{extends: shared.yml, name: staging}")
+    monkeypatch.chdir(folder / "checks")
+    assert run("plan")[1].startswith(f"{folder}/staging.yml {tmp_path} "), "the only one"
+    del os.environ["INVENTORY"]
+    (folder / "production.yaml").write_text("extends: shared.yml\n")  # its name was forgotten
+    for line in ("", "--inventory shared", "--inventory ../shared.yml", "--inventory stagign"):
+        code, said = run(f"status {line}")
+        assert code == 2 and said.split()[-4:] == [
+            "production",
+            "standfast:",
+            "--inventory",
+            "staging",
+        ]
+    assert run("plan --inventory staging")[1].startswith(f"{folder}/staging.yml {tmp_path} ")
+    os.environ["INVENTORY"] = "production"
+    assert run("plan")[1].startswith(f"{folder}/production.yaml {tmp_path} ")
+
+
+@pytest.mark.parametrize("text", ["name: production", "name: [", '{"name": "production"}'])
+def test_an_environment_that_is_extended_still_counts(text, run, tmp_path):
+    touch(tmp_path, "inventory/production.yml")
+    (tmp_path / "inventory/production.yml").write_text(text)
+    (tmp_path / "inventory/staging.yml").write_text("extends: production.yml\nname: staging")
+    assert run("status")[0] == 2
 
 
 def test_without_reaches_only_the_commands_that_have_it(run):
@@ -97,8 +127,8 @@ def test_a_hint_names_the_inventory_only_if_it_is_not_the_default(run, tmp_path)
     run("plan --without=kafka2")
     assert allow.command(["peer:x"]) == "standfastctl deploy --without=kafka2 --allow=peer:x"
     touch(tmp_path, "inventory/b.yml")
-    assert project.command("roll").startswith("standfastctl roll --inventory=inventory/a.yml ")
-    assert allow.command(["peer:x"], "standfastctl add k").startswith("INVENTORY=inventory/a.yml ")
+    assert project.command("roll").startswith("standfastctl roll --inventory=a ")
+    assert allow.command(["peer:x"], "standfastctl add k").startswith("INVENTORY=a ")
 
 
 @pytest.mark.parametrize(
@@ -171,7 +201,8 @@ def test_the_command_line_loads_nothing_that_binds_the_project_or_is_slow():
 @pytest.mark.parametrize(
     ("typed", "offered"),
     [("--inventory a.yml rol", "roll"), ("refill --de", "--dead-letters"), ("completion z", "zsh"),
-     ("plan --inventory ", "file"), ("restore ", "file"), ("backup --to ", "file")],
+     ("plan --inventory ./", "file"), ("plan --inventory lab-t", "lab-three"),
+     ("restore ", "file"), ("backup --to ", "file")],
 )  # fmt: skip
 def test_completion_offers_commands_options_and_files(typed, offered):
     *words, last = typed.split(" ")

@@ -93,7 +93,7 @@ def test_every_inventory_ends_in_a_cluster_or_in_sentences(
         tree = put(tree, section, {name: default if value is None else value})
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(strict_yaml, "read", lambda *_: tree)
-        patch.setattr("standfastctl.cluster.inventory.load.read", lambda *_: tree)
+        patch.setattr(strict_yaml, "nodes", lambda _: {})
         try:
             cluster = load(root / "test.yml", root)
         except InventoryError as error:

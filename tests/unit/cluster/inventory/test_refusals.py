@@ -66,5 +66,6 @@ def test_every_mistake_is_told_at_once(tmp_path: Path) -> None:
     with pytest.raises(InventoryError) as raised:
         loaded(tmp_path, *(row["over"] for _, row in rows))
     told = {f"{row['says']}{ACCEPT if part == 'unsafe' else ''}" for part, row in rows}
-    file = tmp_path / "test.yml"
-    assert set(str(raised.value).splitlines()) == {f"{file}: {message}" for message in told}
+    places, messages = zip(*(x.split(": ", 1) for x in str(raised.value).splitlines()), strict=True)
+    assert set(messages) == told
+    assert {place.rpartition(":")[0] for place in places} == {str(tmp_path / "test.yml")}
