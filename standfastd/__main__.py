@@ -24,11 +24,13 @@ SUBCOMMANDS = library.SUBCOMMANDS | {
     "seed": "standfastd.on_disk.seed",
     "ask": "standfastd.servers.ask",
     "topics": "standfastd.topics.command",
+    "find": "standfastd.topics.find",
     "wait": "standfastd.servers.wait",
 }
 
 SUMMARIES = """\
   topics      check topics, or create and alter them
+  find        search a topic for a key or a text, and print JSON
   wait        wait until this host's broker or voter is ready
   probe       health-check this host's servers, and kill one that hangs
   alert       deliver this host's alarms to a command or a webhook

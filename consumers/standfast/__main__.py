@@ -25,6 +25,7 @@ SUBCOMMANDS = {
     "audit": "standfast.collector.audit.audit",
     "prove": "standfast.collector.audit.prove",
     "letters": "standfast.collector.audit.letters_command",
+    "trace": "standfast.collector.audit.trace",
     "refill": "standfast.collector.audit.refill_command",
     "sink": "standfast.collector.collect.try_sink",
     "try": "standfast.testing.command",
@@ -45,6 +46,7 @@ SUMMARIES = """\
   prove       audit a sink for ever; each collector starts this by itself
   refill      copy missing records from the log into a sink
   letters     print a collector's waiting dead letters, or dismiss them
+  trace       print whether a collector has stored, handled or rejected a record
   sink        test whether a collector's sink accepts records
 """
 

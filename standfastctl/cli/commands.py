@@ -337,20 +337,45 @@ def audit(**given: Any) -> int:
 
 @command(
     Group.EVERY_DAY,
+    JSON,
+    option("--seconds SECONDS", "how long to measure the rate", 2.0, least=1),
+    exits={1: "something could not be read"},
+    closed=0,
+)
+def topics(**given: Any) -> int:
+    """List the topics: size, rate, oldest record, readers and their lag.
+
+    The size is that of one replica. Records and lag count offsets, so they include transaction
+    markers and what compaction has removed. It changes nothing.
+    """
+    from standfastctl.tasks.topics import listing
+
+    return listing.main(**given)
+
+
+@command(
+    Group.EVERY_DAY,
     argument("topic", "a topic, a partition or an offset: trades, trades/5 or trades/5:6787"),
     option("--since TIME", SINCE),
     option("--until TIME", "end time, in the same form"),
     option(
         "--count COUNT", "how many (default: the last 10, one at an offset, or all with --since)", 0
     ),
+    option("--key KEY", r"search for this key; \x00 is a byte"),
+    option("--text TEXT", "search for keys and values that contain this"),
+    flag("--all-partitions", "with --key: read on, even if the key's usual partitions have it"),
+    option("--offset OFFSETS", "search only from these offsets: --offset=trades/3:1040,trades/5:9"),
+    option("--wait SECONDS", "how long to search", 120.0),
     flag("--json", "print one JSON object for each record, with its exact bytes", name="as_json"),
+    exits={1: "something could not be read, or a search ran out of time"},
     closed=0,
 )
 def records(**given: Any) -> int:
-    """Print a topic's records: the last ones, or from an offset or a time.
+    """Print a topic's records: the last ones, from an offset or a time, or those that match.
 
-    It shows keys and headers too, and escapes what is not printable. It joins no group, and changes
-    nothing.
+    It shows keys and headers too, and escapes what is not printable. A search prints the newest 10
+    matches, or --count. For those, and for one record at an offset, it says which consumers have
+    stored, handled or rejected it. It joins no group, and changes nothing.
     """
     from standfastctl.tasks.topics import records
 

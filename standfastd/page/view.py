@@ -7,10 +7,11 @@ Over 300 lines: one method for each table of the page.
 
 from __future__ import annotations
 
+import math
 import re
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -25,6 +26,7 @@ from standfastd.probe.cluster_alarms import LATE
 
 FRESH = 60.0  # seconds after which a probe's look counts no more
 DAY = 86_400.0
+MOST_TOPICS = 30
 RUNGS = {
     "full": "All replicas are in sync, and all voters are healthy.",
     "degraded": "All partitions accept writes, but something is down or lagging.",
@@ -251,6 +253,47 @@ class View:
         """Return the unread records of each application's group."""
         lags = {one.labels["group"]: one.value for one in self.all("application_lag_records")}
         return {group: [Cell(f"{lag:,.0f}")] for group, lag in sorted(lags.items())}
+
+    def topics(self) -> Rows:
+        """Return a row for each of the largest topics: records, size, rate, oldest record, and its
+        readers with their lag.
+        """
+        reporters = {one.labels["host"] for one in self.all("topic_partitions")}
+        if not reporters:
+            return {"all": [UNKNOWN] * 5}
+        host = min(reporters)  # two report for a moment, when one takes over
+
+        def by_topic(name: str) -> dict[str, float]:
+            return {one.labels["topic"]: one.value for one in self.all(f"topic_{name}", host=host)}
+
+        def cell(of: Mapping[str, float], topic: str, form: Callable[[float], str]) -> Cell:
+            return Cell(form(of[topic])) if topic in of else UNKNOWN
+
+        records, sizes, rates, oldest, readers = map(
+            by_topic,
+            ("records", "size_bytes", "records_per_second", "oldest_timestamp_seconds", "readers"),
+        )
+        lags = defaultdict(list)
+        for one in self.all("topic_lag_records", host=host):
+            lag = "unknown" if math.isnan(one.value) else f"{one.value:,.0f}"
+            lags[one.labels["topic"]].append(f"{one.labels['reader']} ({lag})")
+        names = sorted(by_topic("partitions"), key=lambda topic: (-sizes.get(topic, 0), topic))
+        rows = {
+            topic: [
+                cell(records, topic, "{:,.0f}".format),
+                cell(sizes, topic, lambda size: f"{size / 1e6:,.1f} MB"),
+                cell(rates, topic, "{:,.1f}".format),
+                NOTHING if records.get(topic) == 0 else cell(oldest, topic, self._age),
+                Cell(", ".join(sorted(lags[topic])) or "none") if topic in readers else UNKNOWN,
+            ]
+            for topic in names[:MOST_TOPICS]
+        }
+        if more := len(names[MOST_TOPICS:]):
+            rows[f"and {more:,} more"] = [*[NOTHING] * 4, Cell("see standfastctl topics")]
+        return rows
+
+    def _age(self, at: float) -> str:
+        return span(self.sight.at - at) if at < self.sight.at + FRESH else "in the future"
 
     def holds(self) -> Rows:
         """Return a row for each holder of expired records and its reason: how many, how long."""

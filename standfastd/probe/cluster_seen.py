@@ -84,6 +84,11 @@ class Cluster(Turns):
             publish("stream", [*found, *figures.of_canaries(self._canaries(seen))])
         return replace(seen, waiting=self._waiting, weak=self._weak)
 
+    def is_first_broker(self) -> bool:
+        """Whether no broker before this machine's answered at the last look, and its own did."""
+        brokers = self._before.brokers if self._before else {}
+        return next((name for name, answers in brokers.items() if answers), "") == self._host.name
+
     def _servers(self) -> Seen:
         host, quorum = self._host, voters.BY_METADATA[self._host.metadata]
         modes = quorum.modes({name: host.named(at) for name, at in host.voters.items()}, PEER)

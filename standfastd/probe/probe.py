@@ -39,6 +39,7 @@ from standfastd.probe.deleting import Deleting
 from standfastd.probe.machine_figures import Machine, is_request_queue_full
 from standfastd.probe.restarts import Rounds
 from standfastd.probe.space import Space
+from standfastd.probe.topic_usage import TopicUsage
 from standfastd.probe.turns import Turns
 from standfastd.retention.rule import Policy
 from standfastd.servers import local, voters
@@ -212,12 +213,14 @@ def watch(
         found = [trouble for one in watches for trouble in one.disks(time.monotonic())]
         return [space.warning, *found] if space and space.warning else found
 
+    cluster = Cluster(host, disks, lambda: space.held if space else None)
     threads += [
         Rounds(host.units),
         Machine(host),
-        Cluster(host, disks, lambda: space.held if space else None),
+        cluster,
         *([space] if space else []),
         *([Deleting(host, policy)] if policy else []),
+        *([TopicUsage(host, policy, cluster.is_first_broker)] if policy else []),
         *by_mode(host, watches),
     ]
     for thread in threads:

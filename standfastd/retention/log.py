@@ -14,6 +14,7 @@ from standfast.common.protocol.flexible import (
     INT32,
     INT64,
     Structure,
+    Values,
 )
 from standfast.common.protocol.responses import by_topic
 from standfast.common.servers import group_offsets
@@ -57,12 +58,17 @@ class Log(Brokers):
 
     def offsets_at(self, names: Collection[str], unix_ms: int) -> Offsets:
         """Return the first offset with a timestamp from then on; -1 where there is none."""
+        return {name: of["offset"] for name, of in self._from_time(names, unix_ms).items()}
 
+    def first_timestamps(self, names: Collection[str]) -> dict[str, int]:
+        """Return the timestamp (Unix ms) of each first record; -1 where the leader finds none."""
+        return {name: of["timestamp"] for name, of in self._from_time(names, 0).items()}
+
+    def _from_time(self, names: Collection[str], unix_ms: int) -> dict[str, Values]:
         def request(its: list[str]) -> requests.Request:
             return requests.offsets_for_time([place_of(name) for name in its], unix_ms)
 
-        found = answered(self._ask(self._by_leader(names, request), ANSWER_SECONDS), OFFSETS)
-        return {name: of["offset"] for name, of in found.items()}
+        return answered(self._ask(self._by_leader(names, request), ANSWER_SECONDS), OFFSETS)
 
     def without_records(self, spans: Mapping[str, tuple[int, int]]) -> set[str]:
         """Return the partitions whose span has only transaction markers and empty batches, past

@@ -9,13 +9,14 @@ import pytest
 
 from standfast import Reject
 from standfast.__main__ import main
-from standfast.collector.audit import audit, refill_command
+from standfast.collector.audit import audit, refill_command, trace
 from standfast.collector.audit.refill import refill
 from standfast.collector.audit.together import together
 from standfast.collector.collect import collector
 from standfast.collector.collect.config import load
 from standfast.collector.collect.publisher import Publisher
 from standfast.collector.handler.function import Handler
+from standfast.common.servers import group_offsets
 from standfast.feed import sender
 from standfast.ranges import Ranges
 from tests.servers import handler_base
@@ -61,6 +62,7 @@ def config(kafka, books, tmp_path, monkeypatch):
     monkeypatch.setattr(collector, "TopicIds", FakeIds)
     monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
     monkeypatch.setattr(refill_command, "require_agreement", lambda *_: None)
+    monkeypatch.setattr(trace, "topic_ids", lambda _, topics: dict.fromkeys(topics, "id"))
     monkeypatch.setattr(sys, "path", sys.path.copy())
     before = set(os.environ)
     (tmp_path / "billing.py").write_text(MODULE)
@@ -79,6 +81,14 @@ def audited(config):
     return together([{"host": "i", "partitions": rows}], {}).partitions[0]
 
 
+def traced(config, *offsets):
+    return trace.traced(load(config), "trades", [(0, offset) for offset in offsets])
+
+
+def states(config, *offsets):
+    return [state for state, _ in traced(config, *offsets)]
+
+
 def refilled(config, capsys, *options):
     assert main(["refill", str(config), *options]) == 0
     return json.loads(capsys.readouterr().out)
@@ -95,11 +105,13 @@ def test_the_audit_proves_the_result_and_dead_letters_go_through_the_corrected_h
     found = audited(config)
     assert found.good and found.reasons.keys() == {"rejected by the handler: negative"}
     assert "sink-back" not in capsys.readouterr().err
+    assert states(config, 0, 1, 2) == ["handled", "rejected", "handled"]
+    assert traced(config, 1)[0][1] == f"rejected by the handler: negative; {trace.WAITS}"
     for brought in (1, 0):
         told = refilled(config, capsys, "--dead-letters")
         assert (told["stored"], told["left"]) == (brought, 0)
     assert books.applied() == [1, 4, -200]
-    assert not audited(config).dead
+    assert not audited(config).dead and states(config, 1) == ["handled"]
 
 
 def test_a_new_handler_of_an_old_group_goes_on_and_the_operator_decides_about_the_rest(
@@ -110,6 +122,8 @@ def test_a_new_handler_of_an_old_group_goes_on_and_the_operator_decides_about_th
     run = handling(config, add)
     run.until(lambda: bool(books.applied()))
     assert (books.applied(), audited(config).missing.pairs()) == ([4], [[0, 1]])
+    group_offsets.commit("c", {("trades", 0): group_offsets.Commit(2)}, [], 0)  # see audit_base
+    assert states(config, 1, 2) == ["missing", "handled"]
     refilled(config, capsys, "--mark-handled", "--offsets", '{"trades": {"0": [[0, 0]]}}')
     for _ in range(2):
         refilled(config, capsys, "--offsets", '{"trades": {"0": [[0, 2]]}}')
@@ -132,6 +146,7 @@ def test_a_dismissed_dead_letter_is_not_retried_and_the_audit_is_clean(
     assert refilled(config, capsys, "--dead-letters")["stored"] == 0
     found = audited(config)
     assert found.good and not found.dead and books.applied() == [1, 4]
+    assert traced(config, 1)[0][1].endswith("dismissed")
 
 
 def test_a_canary_is_stored_and_never_handled(kafka, books, config):
@@ -178,6 +193,9 @@ def test_without_a_sink_dead_letters_are_replayed_to_their_handler_alone(
         told = refilled(config, capsys, "--dead-letters")
         assert (told["stored"], told["left"]) == (stored, 1)
     assert (tmp_path / "calls.txt").read_text().split() == ["bad", "a", "bad"]
+    kafka.send("trades", b"new")
+    (bad, retried, new) = traced(config, 0, 1, 2)
+    assert (bad, new) == (("rejected", trace.WAITS), ("pending", "")) and "retried" in retried[1]
 
 
 def test_a_refill_stops_where_the_handler_fails(kafka, books, config, capsys):

@@ -1,4 +1,4 @@
-"""`records`, `move-consumer` and `delete-topic` on a real broker with TLS, in both modes.
+"""`topics`, `records`, `move-consumer` and `delete-topic` on a real broker with TLS, in both modes.
 
 A folder stands in for the host, and a restart for the roll.
 """
@@ -7,13 +7,15 @@ import json
 import os
 import shlex
 import subprocess
+import sys
 import time
 from contextlib import closing
 from dataclasses import replace
+from types import SimpleNamespace
 from unittest.mock import MagicMock
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import TopicPartition, consistent, murmur2
 from confluent_kafka.admin import NewTopic
 
 from standfast import clients
@@ -22,13 +24,15 @@ from standfast.collector.audit import audit
 from standfast.collector.audit.together import together
 from standfast.collector.collect.config import load
 from standfast.common.servers.members import members
+from standfast.errors import UserError
 from standfastctl import connect, tasks
 from standfastctl.cluster.security import identities
 from standfastctl.cluster.topics import deletion
 from standfastctl.connect import authority
 from standfastctl.demo.wait import wait_until
+from standfastctl.errors import RemoteError
 from standfastctl.tasks import lock, runner
-from standfastctl.tasks.topics import delete, hosts, move, records
+from standfastctl.tasks.topics import delete, hosts, listing, move, records, search
 from standfastctl.tasks.topics.log import opened
 from standfastctl.tasks.topics.wanted import Wanted
 from tests.servers import kraft
@@ -99,6 +103,17 @@ def cluster(running, monkeypatch, tmp_path):
         done = subprocess.run(command, shell=True, input=given, stdout=-1, env=env, check=True)
         return done.stdout.decode()
 
+    def ended(_cluster, _host, line, _seconds):
+        words = shlex.split(line)
+        env = {clients.IDENTITY: str(tmp_path / "own")} if words[0] == "trace" else {}
+        done = subprocess.run(
+            [sys.executable, "-m", "standfastd", *words],
+            env=os.environ | env, capture_output=True, text=True, timeout=PATIENCE,
+        )  # fmt: skip
+        return SimpleNamespace(exited=done.returncode, stdout=done.stdout, stderr=done.stderr)
+
+    monkeypatch.setattr(connect, "ended", ended)
+    monkeypatch.setattr(search, "tool", lambda line: line.removeprefix("standfast "))
     monkeypatch.setattr(hosts, "MOVES", str(tmp_path / "moves"))
     monkeypatch.setattr(connect, "run", shell)
     monkeypatch.setattr(tasks, "feed", shell)
@@ -172,6 +187,64 @@ def test_records_by_offset_by_time_and_from_the_end(cluster, capsys):
     assert capsys.readouterr().out.endswith("key \\xff\n  h: v\n  115\n")
 
 
+def searched(capsys, topic, since="", until="", count=0, **options):
+    """Return the records, and what was said beside them."""
+    capsys.readouterr()
+    assert records.main(topic, since, until, count, True, **options) == 0
+    out, err = capsys.readouterr()
+    return [json.loads(line) for line in out.splitlines()], err
+
+
+def test_the_listing_and_a_search_leave_out_markers_and_aborted_records(cluster, capsys):
+    places = two_hours(cluster, "listed")
+    commit(cluster, "done", dict.fromkeys(places, 8))
+    commit(cluster, "slow", {"listed/0": 2, "listed/1": 9})
+    capsys.readouterr()
+    assert listing.main(0.1, True) == 0
+    topics = json.loads(capsys.readouterr().out)["topics"]
+    of = topics["listed"]
+    assert (of["partitions"], of["records"], of["records_per_second"]) == (2, 18, 0)
+    assert of["lag"] == {"done": 0, "slow": 7} and of["bytes"] > 0
+    assert round((time.time() * 1000 - of["oldest"]) / MINUTE / 10) in (11, 12)
+    assert "collector" in topics["trades"]["lag"] and cluster.canary.name not in topics
+
+    def ages(*arguments, **options):
+        return [int(one["value"]) for one in searched(capsys, *arguments, **options)[0]]
+
+    assert ages("listed", count=3, key=r"\xff") == [25, 15, 5]
+    assert ages("listed", "100m", "50m", text="5") == [95, 85, 75, 65, 55]
+    assert ages("listed", text="3") == [35]
+    (found,), _ = searched(capsys, "listed/0:2")
+    states = {one["name"]: one["state"] for one in found["consumers"]}
+    assert states == {"done": "committed", "slow": "pending"}
+
+
+def test_a_key_is_found_in_any_partition_and_an_open_transaction_is_no_absence(cluster, capsys):
+    admin = connect.admin(cluster)
+    admin.create_topics([NewTopic("keyed", 4, 1)])["keyed"].result(PATIENCE)
+    odd = min({0, 1, 2} - {murmur2(b"a", 4), consistent(b"a", 4)})
+    other = min({0, 1, 2} - {murmur2(b"b", 4), consistent(b"b", 4)})
+    for partitioner in ("murmur2_random", "consistent_random"):
+        producer = connect.producer(cluster, {"partitioner": partitioner})
+        producer.produce("keyed", partitioner, b"a")
+        assert producer.flush(PATIENCE) == 0
+    producer.produce("keyed", "explicit", b"a", odd)
+    producer.produce("keyed", None, b"b", other)
+    assert producer.flush(PATIENCE) == 0
+    found, said = searched(capsys, "keyed", key="a")
+    assert len(found) == 2 and "--all-partitions" in said
+    assert len(searched(capsys, "keyed", key="a", all_partitions=True)[0]) == 3
+    assert [one["value"] for one in searched(capsys, "keyed", key="b")[0]] == [None]
+    producer = connect.producer(cluster, {"transactional.id": "keyed"})
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    producer.produce("keyed", "late", b"c", 3)
+    assert producer.flush(PATIENCE) == 0
+    with pytest.raises(RemoteError, match="keyed/3:"):
+        searched(capsys, "keyed", key="c")
+    producer.abort_transaction(PATIENCE)
+
+
 def test_an_applications_group_is_rewound_by_an_hour_once_its_static_member_is_gone(cluster):
     places = two_hours(cluster, "orders")
     commit(cluster, "app", dict.fromkeys(places, 6))
@@ -193,7 +266,7 @@ def test_an_applications_group_is_rewound_by_an_hour_once_its_static_member_is_g
     assert moved("nobody", Wanted(since="1h")) == 2
 
 
-def test_the_audit_shows_a_skipped_record_and_a_refill_brings_it(cluster, tmp_path):
+def test_the_audit_shows_a_skipped_record_and_a_refill_brings_it(cluster, tmp_path, capsys):
     producer = connect.producer(cluster, {"acks": "all"})
     for value in (b"odd", b"next"):
         producer.produce("trades", value)
@@ -210,8 +283,24 @@ def test_the_audit_shows_a_skipped_record_and_a_refill_brings_it(cluster, tmp_pa
 
     found = audited()
     assert (found.dead.pairs(), min(found.reasons)[:7]) == ([[0, 0]], "skipped")
+
+    def state(**options):
+        (found,), _ = searched(capsys, "trades", **options)
+        return [(one["name"], one["hosts"], one["state"]) for one in found["consumers"]]
+
+    assert state(text="odd") == [("collector", ["kafka1"], "rejected")]
+    assert state(text="next")[0][2] == "pending"
     assert standfast(["refill", str(tmp_path / "collector.toml"), "--dead-letters"]) == 0
     assert not (found := audited()).dead and not found.missing
+    assert state(text="odd")[0][2] == "stored"
+    admin = connect.admin(cluster)
+    (deleted,) = admin.delete_records([TopicPartition("trades", 0, 1)]).values()
+    deleted.result(PATIENCE)
+    found, said = searched(capsys, "trades", text="odd")
+    assert not found and "sinks of collector" in said
+    with pytest.raises(UserError) as refused:
+        searched(capsys, "trades/0:0")
+    assert refused.value.__notes__ == ["collector: stored on kafka1"]
 
 
 def test_a_topic_is_deleted_once_it_is_read(running, cluster, monkeypatch, capsys):
@@ -228,7 +317,7 @@ def test_a_topic_is_deleted_once_it_is_read(running, cluster, monkeypatch, capsy
     monkeypatch.setattr(deletion, "check_cluster", MagicMock())
 
     def refused(why):
-        assert code(delete.main, "old", False, False, True, 180) == 1
+        assert code(runner.run, "delete-topic", delete.DeleteTopic("old", False), False, True) == 1
         assert why in capsys.readouterr().err
 
     refused("no consumer group has read it")
@@ -241,6 +330,6 @@ def test_a_topic_is_deleted_once_it_is_read(running, cluster, monkeypatch, capsy
         wanted = [TopicPartition("old", 0), TopicPartition("old", 1)]
         wait_until(lambda: reader.poll(0.2) or reader.assignment() == wanted, PATIENCE, "it")
         refused("members of live")
-    assert code(delete.main, "old", False, False, True, 180) == 0
+    assert code(runner.run, "delete-topic", delete.DeleteTopic("old", False), False, True) == 0
     assert [to.kafka.settings.get(deletion.SETTING) == "true" for to in switched] == [True, False]
     wait_until(lambda: "old" not in connect.admin(cluster).list_topics().topics, PATIENCE, "it")

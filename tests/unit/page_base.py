@@ -12,7 +12,9 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.tasks.monitoring import gather
 from standfastd.page.sight import Sight
 from standfastd.probe import cluster_figures as figures
+from standfastd.probe import topic_usage
 from standfastd.probe.cluster_alarms import Seen
+from standfastd.retention.usage import Usage
 from standfastd.timeline.events import event
 from tests.unit import snapshots_base as captured
 
@@ -25,6 +27,11 @@ def sight(name: str) -> Sight:
     """Of a captured state, after a day that is made up."""
     seen = captured.seen(name)
     lag = list(figures.of_consumers(captured.answers(name), seen.at))
+    readers = dict.fromkeys(CONFIG.consumers, 12_345)
+    trades = Usage(6, 123_456_789, 45 * 10**9, 1234.5, int((seen.at - 7 * DAY) * 1000), readers)
+    lag += topic_usage.samples(
+        {"trades": trades, "trades.dead-letter": Usage(3, 0, 0, 0, None, {})}
+    )
     samples = [
         one
         for host in seen.machines

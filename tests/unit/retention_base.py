@@ -77,6 +77,9 @@ class World:
     def offsets(self, names, first=False):
         return dict.fromkeys(names, self.start if first else len(self.records))
 
+    def first_timestamps(self, names):
+        return {name: int(self.records[self.start].written * 1000) for name in names}
+
     def epoch_ends(self, epochs):
         return {n: (e, sum(r.epoch <= e for r in self.records)) for n, e in epochs.items()}
 

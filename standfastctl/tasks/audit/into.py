@@ -9,7 +9,6 @@ Unreadable headers are null in a file. A topic refuses such a record: the copy w
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from abc import ABC, abstractmethod
@@ -18,6 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from standfast.common.lines import json_line
 from standfast.errors import Failure, UserError
 from standfast.feed.outgoing import Outgoing, Unsendable
 from standfast.feed.sender import Sender
@@ -71,23 +71,6 @@ class Into(ABC):
         self.close()
 
 
-def line(message: Message) -> bytes:
-    """A record as one line, in ASCII."""
-    from standfast.records import headers_of, readable
-
-    (headers, fault), (kind, at) = headers_of(message), message.timestamp()
-    record = {
-        "topic": message.topic(),
-        "partition": message.partition(),
-        "offset": message.offset(),
-        "timestamp": at if kind else None,
-        "key": readable(message.key()),
-        "value": readable(message.value()),
-        "headers": None if fault else [[name, readable(value)] for name, value in headers],
-    }
-    return json.dumps(record).encode() + b"\n"
-
-
 class IntoFile(Into):
     """A file. It gets its final name only once it is complete and synced to disk."""
 
@@ -110,7 +93,7 @@ class IntoFile(Into):
     def write(self, message: Message) -> None:
         """See Into."""
         try:
-            self._file.write(line(message))
+            self._file.write(json_line(message))
         except OSError as error:
             raise self._failed(error) from error
         self.written += 1

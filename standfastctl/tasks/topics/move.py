@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from rich.table import Table
 
 from standfast.common.formats import few
+from standfast.common.lines import json_line
 from standfast.common.servers.members import members
 from standfast.errors import UserError
 from standfast.supervision import one_line
@@ -23,13 +24,13 @@ from standfastctl.cluster.words import listed
 from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.tasks import lock, waiting
 from standfastctl.tasks.audit import audit
-from standfastctl.tasks.audit.into import line
 from standfastctl.tasks.audit.screen import clock
 from standfastctl.tasks.roll.journal import Journal
 from standfastctl.tasks.runner import Operation, Plan, Question, Run, Step
 from standfastctl.tasks.topics import records
 from standfastctl.tasks.topics.hosts import Hosts
 from standfastctl.tasks.topics.log import Log, opened
+from standfastctl.tasks.topics.text import text
 from standfastctl.tasks.topics.wanted import Wanted
 
 LEAVE = 60.0  # seconds for a stopped static member's session to end: Kafka's default is 45
@@ -124,7 +125,7 @@ class Mover:
                 f"{again} are taken" if sink else f"{name} gets those records again", "yellow"
             )
         if move.skips:
-            records.show(records.text(self._skipped(move))[:SHOWN])
+            records.show(text(json.loads(self._skipped(move)))[:SHOWN])
         elif move.at_least.keys() & changes.keys() and move.asked != UNDO:
             then = "; no refill brings them, only a move back" * sink
             self._say(f"{name} never gets the records that it passes{then}", "red")
@@ -192,7 +193,7 @@ class Mover:
         """Return the record that a skip passes, as a JSON line."""
         ((place, behind),) = move.at_least.items()
         for message in self.log.read(place, behind - 1, behind):
-            return line(message)
+            return json_line(message)
         what = f"{place} has no record at offset {behind - 1} to save"
         raise RefusedError(what, f"standfastctl records {place}")
 

@@ -1,53 +1,67 @@
-"""`standfastctl records`: print records by offset, by time or from the end."""
+"""`standfastctl records`: print records by offset, by time, from the end, or those that match."""
 
 from __future__ import annotations
 
-import base64
 import json
 import sys
-from collections.abc import Iterable, Iterator
-from datetime import datetime
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from heapq import merge
 from itertools import chain, islice
+from typing import Any
 
 from confluent_kafka import Message
 
 from standfast.collector.audit.audit import MARGIN
 from standfast.common.formats import few
+from standfast.common.lines import json_line
 from standfast.errors import UserError
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.topics.move import PLACE, Span
 from standfastctl.tasks.audit import replay
 from standfastctl.tasks.audit.audit import Asked
-from standfastctl.tasks.audit.into import line
+from standfastctl.tasks.topics import search
+from standfastctl.tasks.topics.fates import fates
 from standfastctl.tasks.topics.log import Log, opened, stored
+from standfastctl.tasks.topics.text import fate, text
+from standfastd.topics.find import Query
 
 LAST = 10  # records from the end, unless --count says otherwise
+MOST_TRACED = 100  # matches for which the consumers are asked
 
 
-def main(topic: str, since: str, until: str, count: int, as_json: bool) -> int:
-    """Print the records, and return 0. Raises UserError, OSError and Failure."""
+def main(topic: str, since: str, until: str, count: int, as_json: bool, **options: Any) -> int:
+    """Print the records, and return 0. `options` are those of Filter. Raises UserError, OSError and
+    Failure.
+    """
     if not (named := PLACE.fullmatch(topic)):
         raise UserError(topic, "should be TOPIC, TOPIC/PARTITION or TOPIC/PARTITION:OFFSET")
-    asked, offset = Asked.of(named[1], since, until), named[3]
+    asked, offset, wanted = Asked.of(named[1], since, until), named[3], search.Filter(**options)
     if offset and (since or until):
         raise UserError(topic, "names an offset: omit that, or --since and --until")
+    if not (wanted.key or wanted.text) and (wanted.offset or wanted.all_partitions):
+        raise UserError("--offset, --all-partitions", "are for a search: add --key or --text")
     cluster = connect.begin("records of")
     places = partitions(cluster, asked.topic, named[2])
     with opened(cluster, isolation="read_uncommitted") as peek, opened(cluster) as log:
         written = peek.spans(places)  # first, since both ends only grow
         spans = log.spans(places)
-        if offset:
-            within(places[0], int(offset), written[places[0]], last=True)
-            found = islice(log.read(places[0], int(offset), spans[places[0]].end), count or 1)
-            shown = _print(found, as_json)
+        hidden = {place: span.end for place, span in spans.items() if span.end < written[place].end}
+        if hidden:
+            _say(f"an open transaction hides the last records of {few(hidden)}")
+        if wanted.key or wanted.text:
+            wanted = replace(wanted, offset=wanted.offset or (topic if offset else ""))
+            query = search.query(cluster, log, spans, asked, wanted, count or LAST)
+            shown = _search(cluster, query, hidden, as_json)
+            if not shown and (note := search.unsearched(cluster, asked.topic, spans)):
+                _say(note)
+        elif offset:
+            shown = _at_offset(cluster, log, places[0], int(offset), written, spans, count, as_json)
         else:
-            shown = _print(_by_time(log, spans, asked, count), as_json)
-    if held := few(place for place in places if spans[place].end < written[place].end):
-        print(f"standfast: an open transaction hides the last records of {held}", file=sys.stderr)
+            shown = _print(map(_json, _by_time(log, spans, asked, count)), as_json)
     if not shown:
-        print(f"standfast: {topic} has no such records", file=sys.stderr)
+        _say(f"{wanted.offset or topic} has no such records")
     return 0
 
 
@@ -70,15 +84,21 @@ def within(place: str, offset: int, span: Span, last: bool = False) -> None:
         raise UserError(f"{place}:{offset}", f"is not in the log, which {has}")
 
 
-def text(record: bytes) -> str:
-    """Format a record's JSON line for a terminal: place, time and key; headers; the value."""
-    of = json.loads(record)
-    head = f"{of['topic']}/{of['partition']}:{of['offset']}  {_time(of['timestamp'])}"
-    headers = [f"{_safe(name)}: {_safe(value)}" for name, value in of["headers"] or ()]
-    unreadable = ["(its headers cannot be read)"] * (of["headers"] is None)
-    return "\n  ".join(
-        [f"{head}  key {_safe(of['key'])}", *headers, *unreadable, _safe(of["value"])]
-    )
+def _at_offset(
+    cluster: Cluster, log: Log, place: str, offset: int, written: dict[str, Span],
+    spans: dict[str, Span], count: int, as_json: bool,
+) -> bool:  # fmt: skip
+    try:
+        within(place, offset, written[place], last=True)
+    except UserError as error:
+        if offset < written[place].first:  # a sink may still hold it
+            topic, _, number = place.partition("/")
+            for one in fates(cluster, topic, [(int(number), offset)])[0]:
+                if one["name"] in cluster.with_sinks:
+                    error.add_note(fate(one))
+        raise
+    found = map(_json, islice(log.read(place, offset, spans[place].end), count or 1))
+    return _print(found if count > 1 else _traced(cluster, list(found)), as_json)
 
 
 def _by_time(log: Log, spans: dict[str, Span], asked: Asked, count: int) -> Iterable[Message]:
@@ -102,10 +122,40 @@ def _by_time(log: Log, spans: dict[str, Span], asked: Asked, count: int) -> Iter
     return found
 
 
-def _print(messages: Iterable[Message], as_json: bool) -> bool:
+def _search(cluster: Cluster, query: Query, hidden: Mapping[str, int], as_json: bool) -> bool:
+    """Print the matches. Raises RemoteError if the search ended early, or found nothing while
+    records are `hidden` from these offsets on.
+    """
+    result = search.found(cluster, query)
+    few_enough = len(result.records) <= MOST_TRACED
+    _print(_traced(cluster, result.records) if few_enough else result.records, as_json)
+    if result.matches > len(result.records):
+        _say(f"these are the newest of {result.matches:,} matches; --count prints more")
+    if result.skipped_rest:
+        read = few(f"{query.topic}/{number}" for number, *_ in query.likely)
+        _say(f"read only {read}, where this key usually goes; --all-partitions reads the others")
+    stops = {} if result.matches else {p: (at, "a transaction is open") for p, at in hidden.items()}
+    stops |= {f"{query.topic}/{number}": (at, why) for number, at, why in result.unread}
+    if stops:
+        raise search.incomplete(query, {f"{p}:{at}": why for p, (at, why) in stops.items()})
+    return bool(result.matches)
+
+
+def _traced(cluster: Cluster, records: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the records of one topic, each with its "consumers"."""
+    places = [(record["partition"], record["offset"]) for record in records]
+    found = fates(cluster, records[0]["topic"], places) if records else []
+    return [record | {"consumers": its} for record, its in zip(records, found, strict=True)]
+
+
+def _json(message: Message) -> dict[str, Any]:
+    return dict(json.loads(json_line(message)))
+
+
+def _print(records: Iterable[dict[str, Any]], as_json: bool) -> bool:
     shown = False
-    for record in map(line, messages):
-        show(record.decode().rstrip() if as_json else text(record))
+    for record in records:
+        show(json.dumps(record) if as_json else text(record))
         shown = True
     return shown
 
@@ -116,18 +166,6 @@ def show(lines: str) -> None:
     print(lines.encode(encoding, "backslashreplace").decode(encoding))
 
 
-def _safe(value: str | dict[str, str] | None) -> str:
-    if value is None:
-        return "(null)"
-    if isinstance(value, dict):
-        value = base64.b64decode(value["base64"]).decode(errors="backslashreplace")
-    if value.isprintable():
-        return value
-    return "".join(c if c.isprintable() else ascii(c)[1:-1] for c in value)
-
-
-def _time(at: int | None) -> str:
-    try:
-        return datetime.fromtimestamp(at / 1000).isoformat(" ", "milliseconds") if at else "-"
-    except (OSError, OverflowError, ValueError):  # a producer may set any number
-        return f"{at} ms"
+def _say(note: str) -> None:
+    sys.stdout.flush()
+    print(f"standfast: {note}", file=sys.stderr)

@@ -25,7 +25,7 @@ from tests.unit import migration_base
 # These change no machine of an inventory.
 OTHERS = """init try bundle demo completion preflight verify status plan audit records timeline logs
 inventory
-page test-alarm scrape-config support certs backup"""
+topics page test-alarm scrape-config support certs backup"""
 LINES = [
     "roll --only kafka1 --wait 900 --without app1",
     "move-consumer archive --skip trades/5:6787",

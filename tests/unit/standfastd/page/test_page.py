@@ -11,12 +11,14 @@ from http.client import HTTPConnection
 
 import pytest
 
-from standfast.common.metrics.text import Sample, sample
+from standfast.common.metrics.text import Sample, parsed, sample, text
 from standfastctl.cluster.status.overview import disk_view
 from standfastd.page import draw, history
 from standfastd.page.serve import Server
 from standfastd.page.sight import Sight
 from standfastd.page.view import DAY, View, utc
+from standfastd.probe import topic_usage
+from standfastd.retention.usage import Usage
 from standfastd.timeline.events import event
 from tests.unit import snapshots_base as captured
 from tests.unit.page_base import CONFIG, producer, sight
@@ -87,6 +89,22 @@ def test_it_shows_who_holds_records_and_the_applications_lag() -> None:
     page = draw.page(CONFIG, view.sight)
     assert all(text in page for text in ("billing has not read them", "1,200 (2.0 GB)", "4,321"))
     assert view.disks()["kafka2"][1].tone == "bad"
+
+
+def test_it_shows_the_largest_topics_and_what_is_unknown_of_them() -> None:
+    now = sight("healthy").at
+    topics = {f"idle{n}": Usage(1, 0, 0, 0.0, None, {}) for n in range(500)}
+    topics["trades"] = Usage(6, 1200, 5 * 10**6, 2.5, int((now - 7300) * 1000), {"a": 7, "b": None})
+    topics["dark"] = Usage(1, None, 10, None, None, None)
+    published = text(topic_usage.samples(topics))
+    others = [one for one in sight("healthy").samples if "topic" not in one.labels]
+    both = [*others, *parsed(published, host="kafka1"), *parsed(published, host="kafka2")]
+    rows, none = (View(CONFIG, Sight(0, now, samples)).topics() for samples in (both, others))
+    shown = {topic: [cell.text for cell in row] for topic, row in rows.items()}
+    assert shown["trades"] == ["1,200", "5.0 MB", "2.5", "2 h", "a (7), b (unknown)"]
+    assert shown["dark"] == ["unknown", "0.0 MB", "unknown", "unknown", "unknown"]
+    assert shown["idle0"][3:] == ["", "none"] and list(shown)[-1] == "and 472 more"
+    assert {cell.text for row in none.values() for cell in row} == {"unknown"}
 
 
 def test_no_sentence_becomes_html() -> None:

@@ -17,6 +17,7 @@ from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
 
 from standfast import clients
 from standfast.collector.audit.audit import MARGIN
+from standfast.common.lines import json_line
 from standfast.common.servers import questions, topic_log
 from standfast.common.servers.topic_log import TopicLog
 from standfast.errors import Failure, UserError
@@ -27,7 +28,7 @@ from standfastctl.tasks import journal
 from standfastctl.tasks.audit import audit as auditing
 from standfastctl.tasks.audit import into as replayinto
 from standfastctl.tasks.audit import replay
-from standfastctl.tasks.audit.into import REPLAYED_HEADER, IntoFile, IntoTopic, line
+from standfastctl.tasks.audit.into import REPLAYED_HEADER, IntoFile, IntoTopic
 from standfastctl.tasks.audit.screen import clock
 from tests.unit.verify_base import lab
 
@@ -199,7 +200,7 @@ def _at(message: Message) -> int:
 def test_a_line_is_a_record_and_loses_nothing() -> None:
     headers = [("feed", b"a"), ("feed", b"\xff"), ("none", None)]
     message = record(1, 7, NOON, "Zürich\u2028".encode(), headers=headers)
-    raw = line(message)
+    raw = json_line(message)
     assert raw.isascii() and raw.count(b"\n") == 1 and raw.endswith(b"\n")
     assert json.loads(raw) == {
         "topic": "trades",
@@ -210,9 +211,9 @@ def test_a_line_is_a_record_and_loses_nothing() -> None:
         "value": "Zürich\u2028",
         "headers": [["feed", "a"], ["feed", {"base64": "/w=="}], ["none", None]],
     }
-    assert json.loads(line(record(0, 0, NOON, None)))["value"] is None
-    assert json.loads(line(record(0, 0, NOON, b"\xff\x00")))["value"] == {"base64": "/wA="}
-    assert json.loads(line(record(0, 0, NOON, b"")))["value"] == ""
+    assert json.loads(json_line(record(0, 0, NOON, None)))["value"] is None
+    assert json.loads(json_line(record(0, 0, NOON, b"\xff\x00")))["value"] == {"base64": "/wA="}
+    assert json.loads(json_line(record(0, 0, NOON, b"")))["value"] == ""
 
 
 @pytest.mark.parametrize(
@@ -310,7 +311,7 @@ def test_ctrl_c_leaves_no_file(
     def interrupted(message: Message) -> bytes:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(replayinto, "line", interrupted)
+    monkeypatch.setattr(replayinto, "json_line", interrupted)
     assert run(str(tmp_path / "out")) == 130
     assert capsys.readouterr().err == "standfast: refill: interrupted; nothing is left of it\n"
     assert not list(tmp_path.iterdir())

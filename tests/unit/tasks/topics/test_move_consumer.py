@@ -138,7 +138,7 @@ def new(monkeypatch, fake):
         ssh, "ThreadPoolExecutor", lambda **_: nullcontext(SimpleNamespace(map=map))
     )
     monkeypatch.setattr(replay, "topics", lambda *_: {"trades": 2})
-    monkeypatch.setattr(move, "line", lambda record: record)
+    monkeypatch.setattr(move, "json_line", lambda record: record)
     monkeypatch.setattr("os.fsync", lambda _: None)
     return new
 

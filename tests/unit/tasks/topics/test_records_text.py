@@ -1,18 +1,28 @@
 """No record can disturb the terminal. tests/servers reads them from a real broker."""
 
-import json
+import pytest
 
 from standfast.records import readable
-from standfastctl.tasks.topics.records import text
+from standfastctl.tasks.topics.text import safe, spellings, text
+
+NASTY = "é\x1b[2J\x9b\r\n\u202e".encode()
 
 
 def test_only_printable_characters_are_shown():
-    nasty = "é\x1b[2J\x9b\r\n\u202e".encode()
-    record = {"topic": "t", "partition": 0, "offset": 1, "timestamp": 2**62, "key": readable(nasty)}
-    record |= {"value": readable(nasty + b"\xff"), "headers": [[nasty.decode(), None]]}
-    shown = r"é\x1b[2J\x9b\r\n\u202e"
-    assert text(json.dumps(record).encode()).split("\n") == [
+    record = {"topic": "t", "partition": 0, "offset": 1, "timestamp": 2**62, "key": readable(NASTY)}
+    record |= {"value": readable(NASTY + b"\xff"), "headers": [[NASTY.decode(), None]]}
+    fate = {"name": "c", "hosts": [], "state": "rejected", "detail": NASTY.decode()}
+    shown = r"é\x1b[2J\u009b\r\n\u202e"
+    assert text(record | {"consumers": [fate]}).split("\n") == [
         f"t/0:1  {2**62} ms  key {shown}",
         f"  {shown}: (null)",
         rf"  {shown}\xff",
+        f"> c: rejected ({shown})",
     ]
+
+
+@pytest.mark.parametrize(
+    "key", [NASTY, NASTY + b"\x9b", (4711).to_bytes(8), rb"C:\temp\ud800", "\U000e0001".encode()]
+)
+def test_a_key_is_found_as_it_is_printed(key):
+    assert key in spellings(safe(readable(key)))

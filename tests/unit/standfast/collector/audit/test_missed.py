@@ -19,6 +19,7 @@ from standfast.collector.audit.letters_command import listed
 from standfast.collector.audit.together import Partition, together
 from standfast.collector.collect.config import Config, reader
 from standfast.collector.collect.dead_letters import DeadLetters
+from standfast.common.lines import json_line
 from standfast.common.servers.stretches import Stretches
 from standfast.common.servers.topic_log import TopicLog
 from standfast.errors import Failure
@@ -27,7 +28,7 @@ from standfast.ranges import Ranges
 from standfast.records import Record, content_hash, dead_letter_headers
 from standfastctl import connect
 from standfastctl.tasks.audit import audit as auditing
-from standfastctl.tasks.audit.into import IntoTopic, line
+from standfastctl.tasks.audit.into import IntoTopic
 from tests.unit import audit_base
 from tests.unit.audit_base import bring, config
 from tests.unit.kafka_base import Kafka
@@ -251,7 +252,7 @@ def test_a_header_that_is_no_text_breaks_no_replay_and_no_look_for_a_feed(
     consumer = reader(of)
     first, second = Stretches(consumer, {("replayed", 0): (0, 2)})
     consumer.close()
-    written = json.loads(line(first))
+    written = json.loads(json_line(first))
     assert (written["value"], written["headers"]) == ("v", None)
     monkeypatch.setattr(clients, "producer", lambda *_, **__: kafka.producer)
     monkeypatch.setattr(sender, "topic_limit", lambda *_: None)
