@@ -98,7 +98,7 @@ def _at_offset(
                     error.add_note(fate(one))
         raise
     found = map(_json, islice(log.read(place, offset, spans[place].end), count or 1))
-    return _print(found if count > 1 else _traced(cluster, list(found)), as_json)
+    return _print(found, as_json) if count > 1 else _print_traced(cluster, list(found), as_json)
 
 
 def _by_time(log: Log, spans: dict[str, Span], asked: Asked, count: int) -> Iterable[Message]:
@@ -127,8 +127,7 @@ def _search(cluster: Cluster, query: Query, hidden: Mapping[str, int], as_json: 
     records are `hidden` from these offsets on.
     """
     result = search.found(cluster, query)
-    few_enough = len(result.records) <= MOST_TRACED
-    _print(_traced(cluster, result.records) if few_enough else result.records, as_json)
+    _print_traced(cluster, result.records, as_json)
     if result.matches > len(result.records):
         _say(f"these are the newest of {result.matches:,} matches; --count prints more")
     if result.skipped_rest:
@@ -141,11 +140,21 @@ def _search(cluster: Cluster, query: Query, hidden: Mapping[str, int], as_json: 
     return bool(result.matches)
 
 
-def _traced(cluster: Cluster, records: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the records of one topic, each with its "consumers"."""
+def _print_traced(cluster: Cluster, records: list[dict[str, Any]], as_json: bool) -> bool:
+    """Print the records of one topic, each with what its consumers did."""
+    if not 0 < len(records) <= MOST_TRACED:
+        return _print(records, as_json)
+    if at_once := len(records) == 1 and not as_json:  # a sink that hangs must not hold it back
+        show(text(records[0]))
+        sys.stdout.flush()
     places = [(record["partition"], record["offset"]) for record in records]
-    found = fates(cluster, records[0]["topic"], places) if records else []
-    return [record | {"consumers": its} for record, its in zip(records, found, strict=True)]
+    for record, its in zip(records, fates(cluster, records[0]["topic"], places), strict=True):
+        if as_json:
+            show(json.dumps(record | {"consumers": its}))
+            continue
+        for line in [text(record)] * (not at_once) + [f"> {fate(one)}" for one in its]:
+            show(line)
+    return True
 
 
 def _json(message: Message) -> dict[str, Any]:

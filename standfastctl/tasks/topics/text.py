@@ -15,12 +15,11 @@ ESCAPE = re.compile(
 
 
 def text(of: Mapping[str, Any]) -> str:
-    """Format a record's JSON: place, time and key; headers; the value; its consumers, if any."""
+    """Format a record's JSON: place, time and key; headers; the value."""
     head = f"{of['topic']}/{of['partition']}:{of['offset']}  {local_time(of['timestamp'])}"
     headers = [f"{safe(name)}: {safe(value)}" for name, value in of["headers"] or ()]
     unreadable = ["(its headers cannot be read)"] * (of["headers"] is None)
-    lines = [f"{head}  key {safe(of['key'])}", *headers, *unreadable, safe(of["value"])]
-    return "\n".join(["\n  ".join(lines), *(f"> {fate(one)}" for one in of.get("consumers", ()))])
+    return "\n  ".join([f"{head}  key {safe(of['key'])}", *headers, *unreadable, safe(of["value"])])
 
 
 def fate(of: Mapping[str, Any]) -> str:

@@ -3,7 +3,7 @@
 import pytest
 
 from standfast.records import readable
-from standfastctl.tasks.topics.text import safe, spellings, text
+from standfastctl.tasks.topics.text import fate, safe, spellings, text
 
 NASTY = "é\x1b[2J\x9b\r\n\u202e".encode()
 
@@ -11,14 +11,14 @@ NASTY = "é\x1b[2J\x9b\r\n\u202e".encode()
 def test_only_printable_characters_are_shown():
     record = {"topic": "t", "partition": 0, "offset": 1, "timestamp": 2**62, "key": readable(NASTY)}
     record |= {"value": readable(NASTY + b"\xff"), "headers": [[NASTY.decode(), None]]}
-    fate = {"name": "c", "hosts": [], "state": "rejected", "detail": NASTY.decode()}
+    said = {"name": "c", "hosts": [], "state": "rejected", "detail": NASTY.decode()}
     shown = r"é\x1b[2J\u009b\r\n\u202e"
-    assert text(record | {"consumers": [fate]}).split("\n") == [
+    assert text(record).split("\n") == [
         f"t/0:1  {2**62} ms  key {shown}",
         f"  {shown}: (null)",
         rf"  {shown}\xff",
-        f"> c: rejected ({shown})",
     ]
+    assert fate(said) == f"c: rejected ({shown})"
 
 
 @pytest.mark.parametrize(

@@ -68,3 +68,14 @@ def test_what_cannot_be_asked_is_unknown(monkeypatch):
         ("other groups", "unknown"),
     ]
     assert "standfastctl deploy" in found[1]["detail"]
+
+
+def test_one_record_is_printed_before_its_consumers_are_asked(monkeypatch, capsys):
+    def asked(*_):
+        print("asking")
+        return [[{"name": "c", "hosts": [], "state": "stored", "detail": ""}]]
+
+    monkeypatch.setattr(records, "fates", asked)
+    record = {"topic": "t", "partition": 0, "offset": 1, "timestamp": None, "headers": []}
+    records._print_traced(LAB, [record | {"key": "k", "value": "v"}], False)
+    assert capsys.readouterr().out.splitlines()[1:] == ["  v", "asking", "> c: stored"]
