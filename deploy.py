@@ -8,7 +8,7 @@ that was healthy before, `roll` makes live. `plan` shows what both would do. Onl
 the services of monitors and producers are restarted by the deploy itself.
 """
 
-from pyinfra import host
+from pyinfra import host, logger
 
 from roles import (
     aides,
@@ -99,3 +99,6 @@ if connect.cluster().monitors:
 # Last: the new consumers have been running meanwhile.
 if "kafka" in host.groups and part is not Part.FILES:
     consumers.confirm()
+
+if connect.cluster().roles and not request.received():
+    logger.warning(f"{host.name}: only standfastctl deploy runs the inventory's own roles")

@@ -13,7 +13,7 @@ with _ending("deploy"):  # pyinfra would print a traceback
     if not _request.current().repairs:
         _keep_apart(_cluster.path)
     _tryclients.check(_cluster)
-    _connect.carry_pyinfra(_cluster)
+    _connect.carry_pyinfra(_connect.ssh_files(_cluster))
 
 
 def _hosts(machines):

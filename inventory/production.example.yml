@@ -237,6 +237,13 @@ alert:
   # webhook: https://hooks.example.com/services/T000/B000/secret     # or https://USER:PASSWORD@…
   # proxy: http://proxy.example.com:3128      # for the webhook, or as the command's http_proxy and https_proxy
 
+# Your own pyinfra code, from roles/NAME/deploy.py, and commands on the control node around each step of a
+# roll, a reboot or a patch (docs/develop/roles.md).
+# roles:
+#   iostat: {machines: [hosts, witnesses], vars: {seconds: 30}}
+#   agent: {path: vendor/agent, secrets: {token: inventory/secrets/agent}, timeout: 10m}
+# hooks: {before: [hooks/pager.sh, silence], after: [hooks/pager.sh, resume]}
+
 # A continuous, encrypted copy of every topic, from which a destroyed site is restored (docs/operate/offsite.md).
 # offsite:
 #   url: https://s3.example.com/bucket/production?region=eu-central-1    # or a mounted folder: /mnt/offsite

@@ -66,6 +66,11 @@ def current() -> Request:
     return _received or Request(dry="--dry" in sys.argv)
 
 
+def received() -> bool:
+    """Whether a command of Standfast has started this process."""
+    return _received is not None
+
+
 @contextmanager
 def sent(request: Request) -> Iterator[int]:
     """Yield a file descriptor from which a new process can `receive` the request."""

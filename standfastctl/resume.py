@@ -43,6 +43,11 @@ def command(**changed: object) -> str:
     return shlex.join(words) + flags({**options, **changed, "yes": False})
 
 
+def name() -> str:
+    """Return the running command's name, or ""."""
+    return _running[-1][0][1] if _running else ""
+
+
 def kept(*names: str) -> dict[str, object]:
     """Return those of these options that the running command was given, for a following one."""
     options = _running[-1][1] if _running else {}

@@ -15,6 +15,7 @@ from roles.sets.operations import LINE, activate
 from standfastctl.cluster.files.layout import SHIPPED_PROJECT
 from standfastctl.cluster.model import OFFSITE
 from standfastctl.connect import cluster
+from standfastctl.tasks.backup import backup
 from standfastctl.tasks.offsite import project
 
 FOLDER = SHIPPED_PROJECT.rpartition("/")[0]
@@ -44,6 +45,8 @@ def hand_over() -> Generator[FunctionCommand, None, None]:
 
 @cache
 def _packed() -> bytes:
+    for what in backup.role_and_hook_files(cluster())[1]:
+        logger.warning(f"the off-site copy lacks {what}; deploy again from a whole project")
     return project.packed(cluster())
 
 

@@ -345,7 +345,7 @@ KafkaName = Annotated[str, AfterValidator(KAFKA_NAME)]
 Group = Annotated[KafkaName, BeforeValidator(_one_group)]
 Rack = Annotated[str, AfterValidator(RACK)]
 Words = Annotated[tuple[Text, ...], Field(strict=False), BeforeValidator(_some)]
-Fence = Annotated[tuple[Text, ...], Field(strict=False), BeforeValidator(_words)]
+Command = Annotated[tuple[Text, ...], Field(strict=False), BeforeValidator(_words)]
 Topics = Annotated[
     tuple[str, ...],
     Field(strict=False, description="a list of topics"),

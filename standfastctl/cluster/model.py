@@ -6,11 +6,11 @@ Over 300 lines: it is the one list of all that an inventory may say.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
-from typing import Annotated, ClassVar, Literal, TypeVar, get_args
+from typing import Annotated, Any, ClassVar, Literal, TypeVar, get_args
 
 from pydantic import Field
 
@@ -34,6 +34,7 @@ UNITS = {
 WITNESSED = ("zookeeper", "probe", "alert", "metrics")  # the services that a witness runs too
 AIDES = ("probe", "alert", "guardian", "metrics")  # no record waits while one restarts
 RELAY, RELAY_UNIT = "relay", "standfast-relay.service"  # the service that only producers run
+GROUPS = ("hosts", "witnesses", "monitors", "producers", "databases")  # the sections with machines
 EXTERNAL = "EXTERNAL"  # the brokers' listener for a second network
 
 # Each field's type below says what an inventory may have there (cluster/fields.py).
@@ -113,7 +114,7 @@ class Host:
     voter_id: fields.VoterId = 0
     rack: fields.Rack = ""
     disk: fields.Size | None = None
-    fence: fields.Fence = ()
+    fence: fields.Command = ()
     names: networking.DnsNames | None = None
     external: networking.Endpoint = ""
 
@@ -131,7 +132,7 @@ class Witness:
     address: fields.Address
     voter_id: fields.VoterId
     disk: fields.Size | None = None
-    fence: fields.Fence = ()
+    fence: fields.Command = ()
 
 
 @dataclass(frozen=True)
@@ -355,10 +356,11 @@ class Program:
     secrets: fields.Secrets = field(default_factory=dict)
     decrypt: fields.Words = ()
     memory: fields.Size | None = None
+    section: ClassVar[str] = "consumers"  # of the inventory
 
     def secret_values(self) -> dict[str, str]:
         """Read the `secrets`, by variable. Raises OSError."""
-        key, found = f"consumers.{self.name}.secrets", dict[str, str]()
+        key, found = f"{self.section}.{self.name}.secrets", dict[str, str]()
         for name, path in self.secrets.items():
             if name == fields.ENV_FILE:
                 found |= fields.variables(path, key, self.decrypt)
@@ -458,6 +460,46 @@ class Alert:
     command: fields.Words = ()
     webhook: fields.Url = ""
     proxy: fields.Url = ""
+
+
+class _RoleFiles(Program):
+    section = "roles"
+
+
+@dataclass(frozen=True)
+class Role:
+    """The project's own pyinfra code, for the groups and machines in `machines`. `secrets` and
+    `decrypt` are as a program's, and `timeout` is in seconds. Loading reads none of its files.
+    """
+
+    name: str
+    machines: fields.Words = ("hosts",)
+    path: fields.Relative | None = None
+    vars: Mapping[str, Any] = field(default_factory=dict)
+    secrets: fields.Secrets = field(default_factory=dict)
+    decrypt: fields.Words = ()
+    timeout: fields.Duration = 600
+
+    @property
+    def folder(self) -> Path:
+        """Its folder, relative to the project's."""
+        return self.path or Path("roles", self.name)
+
+    @property
+    def program(self) -> Program:
+        """Its files and secrets, for what reads, copies or hides those of a program."""
+        return _RoleFiles(
+            name=self.name, files=(self.folder,), secrets=self.secrets, decrypt=self.decrypt
+        )
+
+
+@dataclass(frozen=True)
+class Hooks:
+    """Commands on the control node around each step of a roll; `timeout` is in seconds."""
+
+    before: fields.Command = ()
+    after: fields.Command = ()
+    timeout: fields.Duration = 60
 
 
 @dataclass(frozen=True)
@@ -645,6 +687,8 @@ class Cluster:
     migrating: Migrating | None = None
     deleting: str = ""
     offsite: Offsite | None = None
+    hooks: Hooks | None = None
+    roles: Mapping[str, Role] = field(default_factory=dict)
 
     @property
     def phase(self) -> Phase:
@@ -741,6 +785,21 @@ class Cluster:
     def machines(self) -> dict[str, Machine]:
         """The managed machines, and a lab's databases, which may be monitors as well."""
         return {**self.managed, **self.databases}
+
+    @property
+    def groups(self) -> dict[str, list[str]]:
+        """The machines' names, by the groups that roles and the user's checks can name."""
+        return {group: list(getattr(self, group)) for group in GROUPS} | {"all": [*self.machines]}
+
+    def named(self, words: Iterable[str]) -> list[str]:
+        """Return the machines that these names of groups and machines stand for, each once."""
+        return list(dict.fromkeys(name for word in words for name in self.groups.get(word, [word])))
+
+    def roles_on(self, among: Iterable[str]) -> dict[str, list[str]]:
+        """Return, by role, its machines `among` these that are not down for days, if it has any."""
+        there = set(among) - self.without
+        every = {name: self.named(role.machines) for name, role in self.roles.items()}
+        return {n: own for n, of in every.items() if (own := [m for m in of if m in there])}
 
     @property
     def managed(self) -> dict[str, Managed]:

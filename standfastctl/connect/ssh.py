@@ -62,7 +62,7 @@ def read_ssh_anew() -> None:
         _files.clear()
 
 
-def carry_pyinfra(cluster: Cluster) -> None:
+def carry_pyinfra(files: sshsettings.Files) -> None:
     """Have pyinfra connect through OpenSSH. It takes another connector only from an installed
     package, so its client is replaced.
     """
@@ -71,7 +71,7 @@ def carry_pyinfra(cluster: Cluster) -> None:
     from standfastctl.connect.openssh import Client
 
     # Its connection carries the lock, and is never reopened: hence the longer time.
-    connector.SSHClient = partial(Client, ssh_files(cluster), deadlines.answering)  # type: ignore
+    connector.SSHClient = partial(Client, files, deadlines.answering)  # type: ignore
 
 
 def ready(cluster: Cluster, host: Host) -> None:

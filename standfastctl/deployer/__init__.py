@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from dataclasses import replace
 from typing import NoReturn
 
@@ -23,3 +24,10 @@ def become(yes: bool, verbose: bool, allow: str, dry: bool) -> NoReturn:
     asked = Request(yes=yes, verbose=verbose, dry=dry, command=resume.command())
     with sent(replace(asked, allow=names(allow) or asked.allow)) as descriptor:
         os.execv(sys.executable, [*PROGRAM, "--request", str(descriptor)])
+
+
+def end_with(parent: int) -> None:
+    """End when the command that holds the lock does: two deploys at once would collide."""
+    while os.getppid() == parent:
+        time.sleep(0.1)
+    os._exit(1)

@@ -7,6 +7,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from pyinfra.api import BaseStateCallback, State
 from pyinfra.api.operation import OperationMeta
@@ -14,6 +15,9 @@ from pyinfra.api.operation import OperationMeta
 from standfastctl import project
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.plan.steps import Step
+
+if TYPE_CHECKING:
+    from standfastctl.deployer.own_roles import RolesRun
 
 CLEAR = "\r\x1b[K"
 WIDTH = 100
@@ -66,9 +70,9 @@ class Problems(logging.Handler):
             print(f"{level} {record.getMessage()}", file=sys.stderr, flush=True)
 
 
-def proposal(state: State, stale: Sequence[Step]) -> str:
+def proposal(state: State, stale: Sequence[Step], own: RolesRun | None) -> str:
     """Return what the deploy would change, "" if nothing."""
-    lines = list(_by_hosts(state, lambda operation: operation.will_change))
+    lines = [*_by_hosts(state, lambda operation: operation.will_change), *_of_roles(own)]
     if not lines:
         return ""
     later = [line for step in stale for line in (*_staged([step]), *_changes(step))]
@@ -77,16 +81,24 @@ def proposal(state: State, stale: Sequence[Step]) -> str:
     )
 
 
-def summary(cluster: Cluster, state: State, stale: Sequence[Step], seconds: float) -> str:
+def summary(
+    cluster: Cluster,
+    state: State,
+    stale: Sequence[Step],
+    seconds: float,
+    own: RolesRun | None = None,
+) -> str:
     """Return the deploy's last lines: what changed, what is staged, and what to do next."""
-    changed = list(_by_hosts(state, lambda operation: operation.executed))
+    changed = [*_by_hosts(state, lambda operation: operation.executed), *_of_roles(own)]
     lines = [f"Deployed {cluster.name} in {seconds:.0f} s. Changed:", *changed]
+    failed = bool(own and own.failures)
     if not changed:
-        lines = [f"Nothing to change on {cluster.name} ({seconds:.0f} s)."]
+        but = ", apart from the roles that failed" * failed
+        lines = [f"Nothing to change on {cluster.name}{but} ({seconds:.0f} s)."]
     if stale:
         lines += ["Staged, not live yet:", *_staged(stale)]
         lines.append(f"next: {project.command('roll')}")
-    elif changed:
+    elif changed and not failed:
         lines.append(f"next: {project.command('verify')}")
     return "\n".join(lines)
 
@@ -114,6 +126,11 @@ def _by_hosts(state: State, changes: Callable[[OperationMeta], bool]) -> Iterato
     for group, found in stages.items():
         text = f"{group}: {'; '.join(found)}"
         yield textwrap.fill(text, WIDTH, initial_indent="  ", subsequent_indent="      ")
+
+
+def _of_roles(own: RolesRun | None) -> list[str]:
+    changes = own.changes if own else []
+    return [f"  {' '.join(one.hosts)}: role {one.role}: {one.what}" for one in changes]
 
 
 def _staged(stale: Sequence[Step]) -> list[str]:

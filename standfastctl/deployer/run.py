@@ -12,6 +12,7 @@ import time
 import warnings
 from collections.abc import Sequence
 from contextlib import ExitStack
+from typing import TYPE_CHECKING
 
 import click
 import pyinfra
@@ -26,10 +27,13 @@ from pyinfra_cli import inventory as inventories  # type: ignore[import-untyped]
 from pyinfra_cli import log, prints, util
 
 from standfastctl import connect, project, request, tasks
-from standfastctl.deployer import report
+from standfastctl.deployer import end_with, report
 from standfastctl.errors import INTERRUPTED, CommandError, UsageError, ending
 from standfastctl.paths import HOME
 from standfastctl.tasks import journal
+
+if TYPE_CHECKING:
+    from standfastctl.deployer.own_roles import RolesRun
 
 DEPLOY = str(HOME / "deploy.py")
 
@@ -40,7 +44,7 @@ def main() -> None:
     progress = report.Progress(asked.verbose)
     signal.signal(signal.SIGINT, lambda *_: _interrupted(progress, silently=bool(asked.parent)))
     if asked.parent:
-        threading.Thread(target=_end_with, args=(asked.parent,), daemon=True).start()
+        threading.Thread(target=end_with, args=(asked.parent,), daemon=True).start()
     with ending("deploy"), ExitStack() as stack:
         ask = not (asked.yes or asked.dry or connect.cluster().is_lab)
         if ask and not (sys.stdin and sys.stdin.isatty()):
@@ -51,11 +55,15 @@ def main() -> None:
             _compare(state, progress)
             from roles.before import stale  # HOME is on the path by now
 
-            if proposal := (ask or asked.dry) and report.proposal(state, stale):
+            own = _own_roles(asked, progress, dry=True) if ask or asked.dry else None
+            if proposal := (ask or asked.dry) and report.proposal(state, stale, own):
                 progress.clear()
                 print(proposal)
                 if asked.dry:
+                    _require(own, asked)
                     return
+                for failure in own.failures.values() if own else ():  # it may work afterwards
+                    print(f"warning: {failure}", file=sys.stderr)
                 if not tasks.agreed(f"Deploy to {connect.cluster().name}?"):
                     raise CommandError("declined; nothing was changed")
             if proposal or not (ask or asked.dry):
@@ -64,6 +72,7 @@ def main() -> None:
                     record = stack.enter_context(journal.recording(name, asked.command))
                     signal.signal(signal.SIGINT, lambda *_: _interrupted(progress, False, record))
                 _execute(state, progress)
+                own = _own_roles(asked, progress, dry=False)
         except PyinfraError as error:
             raise _explained(error, state, progress, bool(asked.parent)) from None
         except click.ClickException as error:  # pyinfra's wrapper around an exception in a role
@@ -73,7 +82,8 @@ def main() -> None:
             progress.clear()
             disconnect_all(state)
         if not asked.parent:
-            print(report.summary(connect.cluster(), state, stale, time.monotonic() - began))
+            print(report.summary(connect.cluster(), state, stale, time.monotonic() - began, own))
+        _require(own, asked)
 
 
 def _load(progress: report.Progress, preview: bool, limit: Sequence[str]) -> State:
@@ -129,6 +139,22 @@ def _execute(state: State, progress: report.Progress) -> None:
         prints.print_results(state)
 
 
+def _own_roles(asked: request.Request, progress: report.Progress, dry: bool) -> RolesRun | None:
+    """Run the project's roles. A command of which this deploy is a step does that itself, last."""
+    if asked.parent or not connect.cluster().roles:
+        return None
+    from standfastctl.deployer import own_roles
+
+    progress.clear()
+    return own_roles.run(connect.cluster(), connect.cluster().machines, dry, asked.verbose)
+
+
+def _require(own: RolesRun | None, asked: request.Request) -> None:
+    if own and own.failures:
+        again = project.command("deploy", *["--dry"] * asked.dry)
+        raise CommandError("\n".join(own.failures.values()), f"fix the cause, then run {again}")
+
+
 def _explained(
     error: PyinfraError, state: State, progress: report.Progress, step: bool
 ) -> CommandError:
@@ -157,10 +183,3 @@ def _interrupted(
         start = report.CLEAR if progress.live else ""
         os.write(2, f"{start}standfast: deploy: interrupted\n{again}\n".encode())
     os._exit(INTERRUPTED)
-
-
-def _end_with(parent: int) -> None:
-    """End when the command that holds the lock does: two deploys at once would collide."""
-    while os.getppid() == parent:
-        time.sleep(0.1)
-    os._exit(1)

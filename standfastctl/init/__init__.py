@@ -102,6 +102,7 @@ def main(
     copies = {name: (HOME / name).read_text("utf-8") for name in COPIED}
     for name in HANDLER:
         copies[f"app/{name}"] = Path(__file__).with_name(f"{name}.j2").read_text("utf-8")
+    copies |= {f"roles/iostat/{name}": text for name, text in example_role().items()}
     files = {inventory: text, **copies, ".gitignore": IGNORED}
     _validate(files, inventory)
     _write(folder, files)
@@ -126,6 +127,13 @@ def main(
         sep="\n  ",
     )
     return 0
+
+
+def example_role() -> dict[str, str]:
+    """Return the example role's files, by their paths in its folder."""
+    top = Path(__file__).with_name("role")
+    found = sorted(top.rglob("*.j2"))
+    return {str(path.relative_to(top).with_suffix("")): path.read_text("utf-8") for path in found}
 
 
 def _machines(option: str, text: str, stem: str) -> Machines:

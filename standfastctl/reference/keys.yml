@@ -24,6 +24,8 @@ Inventory:
   firewall: Who may connect to the machines. Without it Standfast changes no firewall rule.
   alert: Where the machines send alarms. Without it they reach only the journal and `standfastctl status`.
   offsite: Turns on [the off-site copy](../operate/offsite.md) of every topic.
+  roles: Your own [pyinfra roles](../develop/roles.md), by name, in the order in which they run.
+  hooks: Commands on the control node [before and after each step](../develop/roles.md#hooks) of a roll, a reboot or a patch.
   metrics: Options of the metrics that every machine exports.
   monitors: Machines on which Standfast installs Prometheus, Alertmanager and the status page, by host name.
   accept_risk: The unsafe values that you accept, each with a reason. An entry that is not needed is an error.
@@ -208,6 +210,19 @@ Offsite:
   access_key: "For a bucket: the id of the hosts' access key."
   secret_file: "For a bucket: the file on the control node with its secret."
   decrypt: A command that gets `secret_file` as its last argument, and prints the secret.
+
+Role:
+  machines: "Where it runs: machines' names, and the groups `hosts`, `witnesses`, `monitors`, `producers` and `all`. Default: `[hosts]`."
+  path: "Its folder, which holds `deploy.py`. Default: `roles/NAME`."
+  vars: Values of any type, which it reads as `host.data.NAME`.
+  secrets: Further values, each from a file on the control node; or one `.env` file.
+  decrypt: A command that gets the path of each encrypted file as its last argument, and prints the content.
+  timeout: How long it may take, on all its machines together.
+
+Hooks:
+  before: The command before each step. If it fails, the step is not taken.
+  after: The command after each step, also after one that failed or was interrupted.
+  timeout: How long each may take.
 
 Metrics:
   jmx: Export Kafka's and ZooKeeper's own metrics through Prometheus' JMX agent.

@@ -26,6 +26,7 @@ KEYS = Path(__file__).with_name("keys.yml")
 PLAIN: dict[object, Schema] = {
     str: {"type": "string"},
     int: {"type": "integer"},
+    Any: {},
     bool: {"type": "boolean"},
     Path: {"title": "path", "type": "string"},
 }
@@ -147,6 +148,8 @@ def _entry(entry: type) -> Schema:
         elif isinstance(default, bool) or (default and isinstance(default, int | str)):
             if properties[key].get("title") == "size":
                 default = show_size(int(default)).replace(" ", "")
+            elif properties[key].get("title") == "duration":
+                default = f"{default}s"
             properties[key]["default"] = default
     return _object(entry.__name__, properties, required)
 

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
-from standfastctl import deployer, request, resume
-from standfastctl.cluster.model import Cluster
+from standfastctl import deployer, project, request, resume
+from standfastctl.cluster.model import Cluster, Role
 from standfastctl.connect import ssh
 from standfastctl.errors import RemoteError
 from standfastctl.request import Part, Request
 from standfastctl.tasks import lock
+from standfastctl.tasks.runner import Step
 
 
 def deploy(
@@ -49,6 +51,44 @@ def deploy(
     if part is Part.ALL and relays:  # last: a relay needs its ACLs, and delays no recovery
         down = _silent_producers(cluster)
         attempt([name for name in cluster.there(cluster.producers) if name not in down], "a relay")
+
+
+class OwnRoles:
+    """The project's roles on machines that a command has brought up. They come last, and neither
+    their failure nor Ctrl-C ends the command. `left` has the roles that are not complete.
+    """
+
+    def __init__(self, cluster: Cluster, names: Collection[str]) -> None:
+        self.cluster, self.names = cluster, names
+        self.left: list[str] = []
+
+    def steps(self) -> list[Step]:
+        """Return the step that runs them, if these machines have any."""
+        self.left = list(self.cluster.roles_on(self.names))
+        return [Step(f"run your own roles: {', '.join(self.left)}", self._run)] * bool(self.left)
+
+    def _run(self) -> None:
+        from standfastctl.deployer import own_roles
+
+        print("running your own roles; Ctrl-C skips them", flush=True)
+        with suppress(KeyboardInterrupt):
+            failures = own_roles.run(self.cluster, self.names).failures
+            self.left = list(failures)
+            for failure in failures.values():
+                print(f"standfast: {failure}", file=sys.stderr)
+        self.remind()
+
+    def complete(self) -> dict[str, Role]:
+        """Return the roles that have run well, each with only the machines that it has run on."""
+        ran = self.cluster.roles_on(self.names).items()
+        roles = self.cluster.roles
+        return {n: replace(roles[n], machines=tuple(on)) for n, on in ran if n not in self.left}
+
+    def remind(self) -> None:
+        """Say which roles are left to do, if any."""
+        if self.left:
+            what = f"continuing without the roles {', '.join(self.left)}"
+            print(f"standfast: {what}; later: {project.command('deploy')}", file=sys.stderr)
 
 
 def _silent_producers(cluster: Cluster) -> list[str]:

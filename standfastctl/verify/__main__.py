@@ -115,7 +115,8 @@ def run(words: str = "", as_json: bool = False) -> int:
     # testinfra's own `host` is this controller. A file of yours that is broken ends no other check.
     config += ["-p", "no:pytest11.testinfra", "--continue-on-collection-errors"]
     selected = ["-k", words] if words else []
-    folders = [str(folder) for folder in (HERE, own.folder()) if folder.is_dir()]
+    folders = [str(folder) for folder in (HERE, *own.folders()) if folder.is_dir()]
+    collected.broken += own.missing()
     try:
         code = pytest.main([*config, *selected, *folders], plugins=[collected, own])
     except KeyboardInterrupt:

@@ -1,4 +1,4 @@
-"""Your own checks: the tests in `checks/` beside the inventory, written as testinfra has them.
+"""Your own checks: testinfra's tests in `checks/` beside the inventory, and in the roles' folders.
 
 A pytest plugin. It gives them `host`, and tells an assertion that failed as a finding.
 """
@@ -10,7 +10,7 @@ import os
 import re
 import shlex
 import traceback
-from collections.abc import Generator, Iterable
+from collections.abc import Generator
 from pathlib import Path
 from typing import Any
 
@@ -18,14 +18,37 @@ import pytest
 from testinfra.backend.base import BaseBackend, CommandResult
 from testinfra.host import Host
 
-from standfastctl import connect
+from standfastctl import connect, paths
 from standfastctl.cluster.health.finding import Finding
+from standfastctl.cluster.model import Role
 from standfastctl.verify.outcome import UNASKED, told
 
 
-def folder() -> Path:
+def folders() -> list[Path]:
     """Where they lie."""
-    return connect.cluster().path.parent / "checks"
+    cluster = connect.cluster()
+    roles = [paths.PROJECT / role.folder for role in cluster.roles.values()]
+    return [cluster.path.parent / "checks", *roles]
+
+
+def missing() -> list[str]:
+    """Return a sentence for each role whose checks cannot be looked for."""
+    folders = [role.folder for role in connect.cluster().roles.values()]
+    return [
+        f"{one}: the role's folder is missing"
+        for one in folders
+        if not (paths.PROJECT / one).is_dir()
+    ]
+
+
+def _is_own(file: Path) -> bool:
+    return any(folder in file.parents for folder in folders())
+
+
+def _roles_of(file: Path) -> list[Role]:
+    """Return the roles in whose folder a file lies; one folder may serve several."""
+    roles = connect.cluster().roles.values()
+    return [role for role in roles if paths.PROJECT / role.folder in file.parents]
 
 
 class Connected(BaseBackend):
@@ -53,23 +76,26 @@ def host(request: pytest.FixtureRequest) -> Host:
     return found
 
 
+@pytest.fixture
+def role_vars(request: pytest.FixtureRequest, host: Host) -> dict[str, Any]:
+    """The inventory's `vars` for the role whose folder holds the check."""
+    cluster, machine = connect.cluster(), host.backend.hostname
+    roles = [role for role in _roles_of(request.path) if machine in cluster.named(role.machines)]
+    return {name: value for role in roles for name, value in role.vars.items()}
+
+
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """A check that names `host` is made on each machine that `testinfra_hosts` has in its file."""
+    """A check that names `host` is made on each machine that `testinfra_hosts` has in its file,
+    or else its role.
+    """
     if "host" not in metafunc.fixturenames:
         return
     cluster = connect.cluster()
-    groups: dict[str, Iterable[str]] = {
-        "hosts": cluster.hosts,
-        "witnesses": cluster.witnesses,
-        "databases": cluster.databases,
-        "producers": cluster.producers,
-        "all": cluster.machines,
-    }
-    wanted = getattr(metafunc.module, "testinfra_hosts", ["hosts"])
-    wanted = [wanted] if isinstance(wanted, str) else wanted
-    names = dict.fromkeys(name for said in wanted for name in groups.get(said, [said]))
+    default = [word for role in _roles_of(metafunc.definition.path) for word in role.machines]
+    wanted = getattr(metafunc.module, "testinfra_hosts", default or ["hosts"])
+    names = dict.fromkeys(cluster.named([wanted] if isinstance(wanted, str) else wanted))
     if unknown := names.keys() - cluster.machines.keys():
-        known = ", ".join([*groups, *cluster.machines])
+        known = ", ".join([*cluster.groups, *cluster.machines])
         sentence = f"testinfra_hosts: there is no {min(unknown)!r}; there are {known}"
         raise pytest.Collector.CollectError(sentence)
     metafunc.parametrize("host", list(cluster.there(names)), indirect=True, scope="module")
@@ -81,7 +107,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
     try:
         return (yield)
     except Exception as error:
-        if folder() not in pyfuncitem.path.parents:
+        if not _is_own(pyfuncitem.path):
             raise
         pytest.fail(told([_finding(error, pyfuncitem)]), pytrace=False)
 
@@ -89,7 +115,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
 def _finding(error: Exception, check: pytest.Function) -> Finding:
     """An error in the words of the assertion, of pytest and of testinfra."""
     frames = traceback.extract_tb(error.__traceback__)
-    frame = ([f for f in frames if folder() in Path(f.filename).parents] or frames)[-1]
+    frame = ([f for f in frames if _is_own(Path(f.filename))] or frames)[-1]
     text = Path(frame.filename).read_text("utf-8")
     asserted = next(
         (

@@ -138,3 +138,37 @@ def test_a_step_deploys_the_cluster_that_it_is_given_and_not_the_file(start, tmp
     start.inventory.write_text("edited: meanwhile")
     assert ended(start(cluster=cluster, yes=True, parent=os.getpid()))[0] == 0
     assert marked(tmp_path) == list(HOSTS) and events(tmp_path) == []
+
+
+def with_role(start, folder, code):
+    (folder / "roles/kafka").mkdir(parents=True)  # as one of Standfast's own is named
+    head = "from pyinfra import host\nfrom pyinfra.operations import files\n"
+    (folder / "roles/kafka/deploy.py").write_text(head + code)
+    start.inventory.write_text(f"{start.inventory.read_text()}roles: {{kafka: {{}}}}\n")
+
+
+def test_a_role_is_previewed_asked_for_and_run(start, tmp_path):
+    with_role(start, tmp_path, f"files.directory(f'{tmp_path}/{{host.name}}/made', name='Make')")
+    for name in HOSTS:
+        (tmp_path / name / "mark").touch()
+    line = "\n  kafka1 kafka2 kafka3: role kafka: Make\n"
+    code, said = ended(start(answer="n"))
+    assert code == 1 and f"would change:{line}" in said and not list(tmp_path.glob("*/made"))
+    code, said = ended(start(answer="y"))
+    assert code == 0 and f"Changed:{line}" in said and len(list(tmp_path.glob("*/made"))) == 3
+
+
+def test_a_broken_role_fails_the_deploy_after_all_else_and_no_step_of_a_command(start, tmp_path):
+    with_role(start, tmp_path, "1 / 0")
+    code, said = ended(start(dry=True))
+    assert code == 1 and "roles/kafka/deploy.py:3" in said and marked(tmp_path) == []
+    assert ended(start(yes=True, parent=os.getpid(), only=("kafka3",)))[0] == 0
+    code, said = ended(start(answer="y"))
+    assert code == 1 and "deploy: roles/kafka/deploy.py:3" in said
+    assert marked(tmp_path) == list(HOSTS) and events(tmp_path) == ["began", "stopped"]
+
+
+def test_without_roles_nothing_of_theirs_is_imported(start):
+    code, said = ended(start(yes=True, variables={"PYTHONVERBOSE": "1"}))
+    assert code == 0 and "deployer.report" in said
+    assert "deployer.own_roles" not in said and "roll.hooks" not in said

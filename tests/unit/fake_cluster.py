@@ -25,7 +25,10 @@ import pytest
 
 from standfastctl import cli, connect, paths, request, tasks
 from standfastctl.cluster.files.layout import ROLLS
+from standfastctl.cluster.model import Role
+from standfastctl.cluster.plan.plan import RoleChange
 from standfastctl.connect import ssh
+from standfastctl.deployer import own_roles
 from standfastctl.errors import Unreachable
 from standfastctl.queries import ask
 from standfastctl.tasks import journal, lock
@@ -102,6 +105,20 @@ class FakeCluster:
             here["files"] = {**here["files"], OLD: {}}
             here |= dict.fromkeys(("current", "good", "running", "started"), OLD)
         return {here["staged"] for here in filter(None, sets)}
+
+    def give_role(self, *machines, fails=None):
+        """Give the cluster a role `mine`. A run sends "role" to its machines, and a preview finds
+        one change. It ends with the failure `fails`, or raises it.
+        """
+
+        def run(cluster, role, names, dry, verbose):
+            self.sent += [(name, "role") for name in names if not dry]
+            if isinstance(fails, BaseException):
+                raise fails
+            return [RoleChange(tuple(names), role.name, "Do it", "deploy.py:1")], fails or ""
+
+        self.cluster = replace(self.cluster, roles={"mine": Role("mine", machines)})
+        self.patch(own_roles, "_run", run)
 
     def restarted(self, service):
         """The machines on which a roll restarted a service, in order."""

@@ -175,3 +175,12 @@ def test_a_wrong_environment_is_not_added(given, create, tmp_path):
 def test_a_new_projects_first_environment_can_be_named(create, tmp_path):
     assert load(add(tmp_path), tmp_path / "new").name == "staging"
     assert [path.name for path in project.inventories(tmp_path / "new")] == ["staging.yml"]
+
+
+def test_the_example_role_runs_once_its_lines_are_uncommented(create, tmp_path):
+    cluster = create()
+    assert not cluster.roles
+    cluster.path.write_text(re.sub("(?m)^# (roles:|  iostat:)", r"\1", cluster.path.read_text()))
+    folder = tmp_path / "new" / load(cluster.path, tmp_path / "new").roles["iostat"].folder
+    assert (folder / re.search('src="(.*)"', (folder / "deploy.py").read_text())[1]).is_file()
+    assert list(folder.glob("test_*.py"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Mapping
+from pathlib import Path
 from typing import TypeVar
 
 from standfastctl.cluster.inventory.check_applications import check_applications
@@ -13,6 +14,8 @@ from standfastctl.cluster.inventory.check_offsite import check_offsite
 from standfastctl.cluster.inventory.check_producers import check_producers
 from standfastctl.cluster.inventory.check_references import check_references
 from standfastctl.cluster.inventory.draft import Draft
+from standfastctl.cluster.model import GROUPS
+from standfastctl.cluster.problems import no_such
 from standfastctl.cluster.sizes import parse_heap
 
 LAB_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")  # set aside for tests (RFC 2544)
@@ -22,6 +25,7 @@ BUILT = "build/dist"  # where Standfast puts the archives that it builds from pi
 # MiB; with less a server does not start, or soon dies.
 LEAST_HEAP = {"kafka": 256, "zookeeper": 64, "controller": 128}
 MOST_HEAP = 64  # GiB; beyond that the page cache uses memory better, and GC pauses grow
+TAKEN = re.compile(r"standfast|name|host|get|dict|(ssh)?_.*")  # in a role's `host.data`
 K = TypeVar("K")
 
 
@@ -47,6 +51,26 @@ def check(d: Draft) -> None:
     check_applications(d)
     check_producers(d)
     check_offsite(d)
+    _roles(d)
+
+
+def _roles(d: Draft) -> None:
+    """Their files are not looked at: a missing one must not stop `status` or a recovery."""
+    known = [*GROUPS, "all", *(name for group in GROUPS for name in d.entries(group))]
+    for name, role in d.roles.items():
+        if not re.fullmatch(r"[a-z][a-z0-9_-]*", name):
+            d.problem(f"roles.{name}", "a name has lower-case letters, digits, - and _")
+        if not role:
+            continue
+        for word in (word for word in role.machines if word not in known):
+            d.problem(f"roles.{name}.machines", f"no group or machine {word}{no_such(word, known)}")
+        if role.folder == Path():
+            d.problem(f"roles.{name}.path", f"must be a folder of its own, such as roles/{name}")
+        for key in sorted(role.vars.keys() & role.secrets.keys()):
+            d.problem(f"roles.{name}.vars.{key}", "is under `secrets` too; keep one of them")
+        for key in sorted({*role.vars, *role.secrets}):
+            if TAKEN.fullmatch(key):
+                d.problem(f"roles.{name}", f"{key} is Standfast's or pyinfra's; use another name")
 
 
 def _alert(d: Draft) -> None:

@@ -19,7 +19,7 @@ REQUIRED = ("name", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
     "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
-    "metadata", "zookeeper", "controller", "ssh", "offsite",
+    "metadata", "zookeeper", "controller", "ssh", "offsite", "hooks", "roles",
 )  # fmt: skip
 # The section and the ports that only one mode has.
 ONLY = {
@@ -70,6 +70,7 @@ class Draft:
     alert: model.Alert | None = None
     security: model.Security | None = None
     offsite: model.Offsite | None = None
+    hooks: model.Hooks | None = None
     metrics: model.Metrics | None = None
     monitors: dict[str, model.Monitor | None] = field(default_factory=dict)
     producers: dict[str, model.Producer | None] = field(default_factory=dict)
@@ -80,6 +81,7 @@ class Draft:
     sinks: dict[str, model.Sink | None] = field(default_factory=dict)
     consumers: dict[str, model.Consumer | None] = field(default_factory=dict)
     applications: dict[str, model.Application | None] = field(default_factory=dict)
+    roles: dict[str, model.Role | None] = field(default_factory=dict)
     risks: list[tuple[int, AcceptRisk]] = field(default_factory=list)
 
     @property
@@ -161,6 +163,8 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
         d.security = _one(d, "security", model.Security)
     if "offsite" in raw:
         d.offsite = _one(d, "offsite", model.Offsite)
+    if raw.get("hooks") is not None:
+        d.hooks = _one(d, "hooks", model.Hooks)
     if "firewall" in raw:
         d.firewall = _one(d, "firewall", model.Firewall)
     d.hosts = _each(d, "hosts", model.Host)
@@ -174,6 +178,7 @@ def draft(raw: Mapping[str, Any], root: Path) -> Draft:
     for name, entry in _entries(d, "consumers").items():
         d.consumers[name] = d.fit(_consumer_kind(entry), entry, f"consumers.{name}", name)
     d.applications = _each(d, "applications", model.Application)
+    d.roles = _each(d, "roles", model.Role)
     _risks(d, raw.get("accept_risk"))
     return d
 

@@ -64,6 +64,8 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
         metadata=d.metadata,
         controller=d.controller or Controller(),
         offsite=d.offsite,
+        hooks=d.hooks,
+        roles=_all(d.roles),
     )
 
 

@@ -47,6 +47,15 @@ class FileDiff(Told):
 
 
 @dataclass(frozen=True)
+class RoleChange(Told):
+    """An operation of one of the project's roles, by its name and its FILE:LINE."""
+
+    role: str
+    what: str
+    place: str
+
+
+@dataclass(frozen=True)
 class Plan:
     """A whole plan. `install` lists the machines never deployed to. `topics` has the changes that a
     deploy makes at once, and `steps` those of the roll. `notes` are sentences on what is left
@@ -63,11 +72,12 @@ class Plan:
     notes: tuple[str, ...] = ()
     unasked: Mapping[str, str] = field(default_factory=dict)
     allow: tuple[str, ...] = ()  # the names that ALLOW must have for this deploy
+    roles: tuple[RoleChange, ...] = ()
 
     @property
     def deploys(self) -> bool:
         """Whether a deploy has anything to do."""
-        return bool(self.install or self.files or self.mends or self.topics)
+        return bool(self.install or self.files or self.mends or self.topics or self.roles)
 
     @property
     def code(self) -> int:

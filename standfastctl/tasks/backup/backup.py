@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,7 @@ from standfast.textfile import sync_folder
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import SETS
 from standfastctl.cluster.inventory.extend import standalone
-from standfastctl.cluster.inventory.program_files import files_of
+from standfastctl.cluster.inventory.program_files import below, files_of
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.system.shell import sh
@@ -74,6 +75,8 @@ def make(cluster: Cluster, to: str, recipient: str) -> None:
     console.print(f"  the configurations in use on {listed(backup.sets)}")
     for name, why in silent.items():
         console.print(f"  not those of {name}: {why}", style="yellow", markup=False)
+    for what in role_and_hook_files(cluster)[1]:
+        console.print(f"  not {what}", style="yellow")
     if keys:
         console.print(
             "  the authority folder: whoever decrypts this can impersonate any member of the "
@@ -119,6 +122,7 @@ def files(cluster: Cluster) -> dict[str, bytes]:
     for own in cluster.programs.values():
         paths += [file.path for file in files_of(own, PROJECT).values()]
         paths += [PROJECT / own.requirements] if own.requirements else []
+    paths += role_and_hook_files(cluster)[0]
     secrets = {path.resolve() for path in _secrets(cluster)} - {cluster.path}
     found = _read([path for path in paths if path and path.resolve() not in secrets])
     return found | {_stored_as(cluster.path): standalone(cluster.path)}
@@ -132,7 +136,36 @@ def _secrets(cluster: Cluster) -> list[Path]:
     paths += [one.alertmanager for one in cluster.monitors.values() if one.alertmanager]
     for own in cluster.programs.values():
         paths += [file.path for file in files_of(own, PROJECT).values() if file.private]
-    return paths
+    return paths + [path for path, private in role_and_hook_files(cluster)[0].items() if private]
+
+
+def role_and_hook_files(cluster: Cluster) -> tuple[dict[Path, bool], list[str]]:
+    """Return the files of the roles and the hooks, each with whether it holds a secret, and phrases
+    for what cannot be read here. That is no error: a recovery's deploy packs the project too.
+    """
+    found, lacking = dict[Path, bool](), []
+    for word in (*cluster.hooks.before, *cluster.hooks.after) if cluster.hooks else ():
+        with suppress(OSError):  # most words are no file of the project
+            if (PROJECT / word).is_file():
+                found |= _readable(Path(os.path.normpath(word)))
+    for name, role in cluster.roles.items():
+        try:
+            found |= _readable(role.folder)
+        except OSError as error:
+            lacking.append(f"the role {name} ({error})")
+        for path in role.secrets.values():
+            if os.access(path, os.R_OK) and path.is_file():
+                found[path] = True
+            else:
+                lacking.append(f"a secret of the role {name} ({path} cannot be read)")
+    return found, lacking
+
+
+def _readable(entry: Path) -> dict[Path, bool]:
+    found = {file.path: file.private for _, file in below(PROJECT, entry)}
+    for path in found:
+        path.open("rb").close()
+    return found
 
 
 def secret_files(cluster: Cluster) -> dict[str, bytes]:
@@ -161,6 +194,7 @@ def without_secrets(cluster: Cluster, backup: Backup) -> Backup:
 def _named(cluster: Cluster, paths: Iterable[str]) -> list[str]:
     """Return a backup's `paths`, with a program's folder in place of its files."""
     folders = [f"{entry}/" for own in cluster.programs.values() for entry in own.files]
+    folders += [f"{role.folder}/" for role in cluster.roles.values()]
     return list(dict.fromkeys(next(filter(path.startswith, folders), path) for path in paths))
 
 

@@ -33,7 +33,7 @@ from standfastctl.tasks import waiting
 from standfastctl.tasks.backup import archive
 from standfastctl.tasks.backup.restore_checks import Left, check
 from standfastctl.tasks.backup.stores import STORES
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.midway import count_voters
 from standfastctl.tasks.runner import Operation, Plan, Question, Run, Step
 
@@ -104,6 +104,7 @@ class Restore(Operation):
                 Step("stop every broker", stop),
                 Step(f"rebuild {metadata} from the brokers' disks", read),
                 Step("start all services", partial(_start, run)),
+                *OwnRoles(cluster, cluster.nodes).steps(),  # some may be new
             ],
             question=Question(f"Stop every broker, and rebuild {metadata}?"),
             done=["next: standfastctl status, and standfastctl audit"],

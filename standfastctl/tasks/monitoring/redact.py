@@ -63,6 +63,7 @@ def known(cluster: Cluster) -> set[str]:
         found |= {file.read_text("utf-8", "replace").strip() for file in stores}
     commands = [cluster.alert.command, *(node.fence for node in cluster.nodes.values())]
     commands += [one.command for one in cluster.consumers.values() if isinstance(one, Script)]
+    commands += [cluster.hooks.before, cluster.hooks.after] if cluster.hooks else []
     hook = urlsplit(cluster.alert.webhook)
     words = [word for command in commands for word in command[1:]]
     words += [hook.path.rpartition("/")[2], *hook.query.split("&")]

@@ -27,7 +27,7 @@ from standfastctl.errors import RefusedError, RemoteError
 from standfastctl.request import Part
 from standfastctl.tasks.backup import restore, restore_checks
 from standfastctl.tasks.backup.stores import STORES
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.offsite import hosts, layout, source
 from standfastctl.tasks.offsite.fetch import copy_at
 from standfastctl.tasks.runner import Operation, Plan, Question, Run, Step
@@ -82,14 +82,14 @@ class RestoreSite(Operation):
             self.again = "standfastctl deploy"
             _start(cluster, report.size, run.wait)
 
-        last = Step("start the brokers", start)
+        last = [Step("start the brokers", start), *OwnRoles(cluster, cluster.machines).steps()]
         then = "standfastctl audit, which names what the sinks lack; then standfastctl refill"
         if _written(cluster):
-            return Plan([last], done=[f"next: {then}"])
+            return Plan(last, done=[f"next: {then}"])
         given = {"url": self.url, "login": source.login(), "key": text}
         write = partial(_write, cluster, copy, report, newest.state, given, self.discard)
         return Plan(
-            [Step("install Standfast, and write the replicas and their metadata", write), last],
+            [Step("install Standfast, and write the replicas and their metadata", write), *last],
             question=Question(f"Restore it onto {listed(cluster.hosts)}?"),
             done=[f"next: {then}"],
         )

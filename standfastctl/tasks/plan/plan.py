@@ -13,6 +13,7 @@ not set is null):
      "mends":   [{"hosts", "what"}],                       put right by a deploy
      "topics":  [{"what", "why", "setting", "old", "new"}],                    a deploy, at once
      "migrations": [{"consumer", "file", "staged": a deploy has tried it}],    a deploy, in order
+     "roles":   [{"hosts", "role", "what", "place"}],      your own roles' operations, last
      "restarts": [ROW],                                    only a restart makes it live
      "applied":  [ROW],                                    the roll applies it to what runs
      "links":    [ROW],                                    comments alone: no process is touched
@@ -30,7 +31,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from standfastctl import connect, resume
@@ -64,6 +65,7 @@ def main(as_json: bool, diff: bool) -> int:
         sets = rendered(cluster, producers=True, partly=False)
         seen = snapshot(ask.everything(cluster, sets, PARTS, disks=False))
         found = plan(cluster, sets, seen, topics(sets, seen), allow.allowed())
+        found = with_roles(cluster, found) if cluster.roles else found
     except StandfastError as error:
         error.exit_code = 1  # 2 would mean that there is something to do
         raise
@@ -72,6 +74,15 @@ def main(as_json: bool, diff: bool) -> int:
     else:
         show(found, following(found), console(), diff)
     return found.code
+
+
+def with_roles(cluster: Cluster, found: Plan) -> Plan:
+    """Add what the project's roles would change. One that fails makes the plan incomplete."""
+    from standfastctl.deployer import own_roles
+
+    own = own_roles.run(cluster, cluster.machines.keys() - found.unasked.keys(), dry=True)
+    failed = {f"role {name}": why for name, why in own.failures.items()}
+    return replace(found, roles=tuple(own.changes), unasked={**found.unasked, **failed})
 
 
 def topics(sets: Mapping[str, Sequence[FileSet]], seen: Snapshot) -> Topics:
@@ -118,6 +129,7 @@ def as_object(cluster: Cluster, found: Plan) -> dict[str, Any]:
             for change in found.topics
         ],
         "migrations": [asdict(one) for one in found.migrations],
+        "roles": [asdict(one) for one in found.roles],
         **{kind: [_row(step) for step in of] for kind, of in kinds(found.steps).items()},
         "refused": [asdict(refusal) for refusal in found.refused],
         "notes": found.notes,

@@ -104,6 +104,7 @@ def summary(found: Plan) -> str:
         "removes": steps["stops"],
         "migrates the tables of": [one.consumer for one in found.migrations],
         "reconfigures": [*steps["applied"], *steps["links"], *_only_staged(found)],
+        "runs the roles": [one.role for one in found.roles],
         "restarts": restarts,
     }
     parts = [f"{verb} {_few(names)}" for verb, names in named.items() if any(names)]
@@ -111,7 +112,8 @@ def summary(found: Plan) -> str:
     for rows, what in ((found.topics, "to topics and rights"), (mends, "on the machines")):
         parts += [f"{len(rows)} change{'s' * (len(rows) > 1)} {what}"] * bool(rows)
     if found.code == 2 and SERVERS.isdisjoint(one.removesuffix(".service") for one in restarts):
-        parts.append("no broker or voter restarts" if any(restarts) else "nothing restarts")
+        some = any(restarts) or found.roles  # a role may restart a service of its own
+        parts.append("no broker or voter restarts" if some else "nothing restarts")
     return "; ".join(parts)
 
 
@@ -135,6 +137,8 @@ def _at_once(found: Plan) -> Iterator[Change]:
     for one in found.migrations:
         when = "if it has not run yet" if one.staged else "while the old version still runs"
         yield Change(f"{one.consumer}: {one.file}: run this migration, {when}")
+    for own in found.roles:
+        yield Change(f"{_hosts([own])}: role {own.role}: {own.what}", own.place)
 
 
 def _only_staged(found: Plan) -> dict[str, str]:

@@ -9,7 +9,7 @@ from standfastctl import resume, tasks
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.reassignment import advice
 from standfastctl.cluster.reassignment.spread import spread
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.reassignment import guardians
 from standfastctl.tasks.reassignment.movement import Movement, planner
 from standfastctl.tasks.reassignment.screen import preview
@@ -51,6 +51,7 @@ class Add(Operation):
                 *[Step(f"deploy to {host.name}", partial(deploy, cluster))] * bare,
                 Step("restart the guardians that do not know every broker", tell_guardians),
                 Step(f"move replicas to {host.name}", partial(movement.run, run.lock)),
+                *OwnRoles(cluster, [host.name]).steps(),
             ],
             [
                 *[f"{host.name} is not a broker yet: deploying to it first"] * bare,

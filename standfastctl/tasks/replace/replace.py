@@ -28,7 +28,7 @@ from standfastctl.errors import CommandError, RemoteError, UsageError
 from standfastctl.queries import ask
 from standfastctl.request import Part, Request
 from standfastctl.tasks import waiting
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.midway import count_voters
 from standfastctl.tasks.reassignment.throttle import lift, rate_of, throttled
 from standfastctl.tasks.recovery import ensemble, rejoin, rescue
@@ -96,6 +96,7 @@ class Replacement:
         self.run, self.cluster, self.console = run, run.cluster, run.console
         self.names, self.rate, self.off, self.discard = list(names), rate, off, discard
         self.sets = tasks.rendered(run.cluster)
+        self.roles = OwnRoles(run.cluster, self.names)
 
     def plan(self) -> Plan:
         """Return what is left to do once ssh knows the machines' keys."""
@@ -166,9 +167,8 @@ class Replacement:
             deploy(self.cluster)
             self.console.print("the cluster started empty: restart the applications")
 
-        return Plan(
-            [aside, forget, Step("deploy an empty cluster", anew), Step("verify", self.verify)]
-        )
+        empty = Step("deploy an empty cluster", anew)
+        return Plan([aside, forget, empty, *self.roles.steps(), Step("verify", self.verify)])
 
     def join(self) -> Plan:
         """Bring the new machines into a cluster that has a quorum, and return what follows."""
@@ -195,17 +195,18 @@ class Replacement:
             raise RemoteError(f"cannot tell whether a replication throttle is still set: {left[0]}")
         if hosts and self.cluster.copy_topics:
             self.say("its SQLite files fill by themselves; until then, status does not say full")
-        forget, status = Step("remove the marks", self.forget), "next: standfastctl status"
+        last = [*self.roles.steps(), Step("remove the marks", self.forget)]
+        status = "next: standfastctl status"
         if last_stand(seen) or narrowed(seen.machines.values()):
             away = "the other machines are not back yet: deploy when they are"
-            return Plan([forget], done=[away, status])
+            return Plan(last, done=[away, status])
         # The others' list of topics names the brokers too.
         steps = [Step("deploy the rest", partial(self.deploy, Part.ALL, everywhere))]
         if elsewhere:
             steps.append(Step("roll the others, which learn the new address", self.roll))
         if self.cluster.moving:  # verify would fail on the voter lists
-            return Plan([*steps, forget], done=[status])
-        return Plan([*steps, forget, Step("verify", self.verify)])
+            return Plan([*steps, *last], done=[status])
+        return Plan([*steps, *last, Step("verify", self.verify)])
 
     def fill(self, hosts: Sequence[Host]) -> None:
         """Wait until the replicas of these hosts are in sync."""
@@ -288,6 +289,7 @@ class Replacement:
             print("the producers are not checked here; later: standfastctl verify")
         away = self.cluster.without.union(self.cluster.producers)
         command = [sys.executable, "-P", "-m", "standfastctl.verify"]
-        return Plan(
-            exit_code=request.run(command, Request(replace(self.cluster, without=away))).returncode
-        )
+        roles = self.roles.complete()  # no other role's check can fail the replacement
+        done = request.run(command, Request(replace(self.cluster, without=away, roles=roles)))
+        self.roles.remind()
+        return Plan(exit_code=done.returncode)

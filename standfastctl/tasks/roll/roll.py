@@ -34,6 +34,7 @@ from standfastctl.queries import ask
 from standfastctl.tasks import rendered
 from standfastctl.tasks.lock import Held, Lock
 from standfastctl.tasks.roll.finalize import finalize
+from standfastctl.tasks.roll.hooks import HookFailed, StepHooks
 from standfastctl.tasks.roll.journal import Journal, durations
 from standfastctl.tasks.roll.prune import old
 from standfastctl.tasks.roll.retire import retire
@@ -123,6 +124,7 @@ class Roll:
         self.journal = Journal(cluster)
         self.view = View(durations(cluster.name))
         self.stepper = Stepper(cluster, sets, wait, self.journal, self.view)
+        self.hooks = StepHooks(cluster, self.view)
         self.done: list[Due] = []
         self.count = 0  # steps still to do
         self.interrupted = False
@@ -149,9 +151,8 @@ class Roll:
             self.go(steps)
             return then()
 
-        return Plan(
-            [Step(f"{self.task}: {names(steps)}", take)], self.view.table(steps), Question()
-        )
+        preview = [*self.view.table(steps), *self.hooks.preview()]
+        return Plan([Step(f"{self.task}: {names(steps)}", take)], preview, Question())
 
     def complete(self) -> None:
         """Show the plan and take it, as a part of what was agreed to. Raises CommandError."""
@@ -172,16 +173,17 @@ class Roll:
                 fresh = None if note_stuck(self.stepper, steps) else fresh
                 while step := self.next(fresh):
                     fresh = None
-                    self.take(step)
+                    with self.hooks.around(step):
+                        self.take(self.recheck(step) if self.hooks.before else step)
                     if self.interrupted:
                         raise KeyboardInterrupt
         except Stopped as stop:
             self.journal.write("stopped", str(stop))
             lines = [f"stopped after {since(began)}, {len(self.done)} done: {stop}", *stop.findings]
-            raise CommandError(
-                "\n  ".join(map(str, [*lines, self.left()])),
-                f"standfastctl status; once that is fixed, run {self.again} to resume",
-            ) from None
+            then = f"standfastctl status; once that is fixed, run {self.again} to resume"
+            if isinstance(stop, HookFailed):
+                then = stop.remedy(self.again)
+            raise CommandError("\n  ".join(map(str, [*lines, self.left()])), then) from None
         except KeyboardInterrupt:
             self.journal.write("stopped", f"interrupted, {len(self.done)} done")
             error = CommandError(f"interrupted; {self.left()}", f"run {self.again} to resume")
@@ -275,16 +277,18 @@ class Roll:
             ordered.append(step)
         return ordered
 
-    def next(self, fresh: Snapshot | None = None) -> Due | None:
-        """Return the next step once its gate is open, or None if none is due. Raises Stopped."""
+    def next(self, fresh: Snapshot | None = None, only: Due | None = None) -> Due | None:
+        """Return the next step, or `only` that one, once its gate is open; None if none is due.
+        Raises Stopped.
+        """
         seconds = min(GATE, self.wait)
         for _ in turns(seconds, EVERY):
             seen, fresh = fresh or self.look(), None
             steps = self.order(seen)
-            if not steps:
+            if not (among := [s for s in steps if not only or s.name == only.name]):
                 return None
             # A step that the operator was not shown comes last, and ends the roll.
-            step = min(steps, key=lambda s: not self.was_shown(s, seen))
+            step = min(among, key=lambda s: not self.was_shown(s, seen))
             if not self.was_shown(step, seen):
                 raise Stopped(
                     f"{step.name} has a pending change that it did not have when this {self.task} "
@@ -305,6 +309,18 @@ class Roll:
             if self.interrupted:
                 raise KeyboardInterrupt
         raise Stopped(f"{step.name} is next, but it is not safe to proceed", findings)
+
+    def recheck(self, step: Due) -> Due:
+        """Return the step once its gate is open again: the cluster may have changed while the hook
+        ran, or by the hook. Raises Stopped.
+        """
+        if not (again := self.next(only=step)):
+            raise Stopped(
+                f"{step.name} was due before hooks.before ran, and is not seen as due now"
+            )
+        if self.interrupted:
+            raise KeyboardInterrupt
+        return again
 
     def was_shown(self, step: Due, seen: Snapshot) -> bool:
         """Whether the step's staged set is the same as when the roll showed its plan."""
@@ -342,7 +358,9 @@ class Roll:
             self.interrupted = True
             self.view.say("stopping after this step; press Ctrl-C again to quit now", "yellow")
 
-        signals = (signal.SIGINT, signal.SIGTERM)
+        signals = [signal.SIGINT, signal.SIGTERM]
+        if self.hooks.after and signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:
+            signals.append(signal.SIGHUP)  # a closed terminal must not leave a pager silenced
         before = [signal.signal(number, interrupted) for number in signals]
         try:
             yield

@@ -24,7 +24,7 @@ from standfastctl.errors import CommandError, RefusedError
 from standfastctl.queries import ask
 from standfastctl.request import Part
 from standfastctl.tasks import waiting
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.recovery.rejoin import IN_SYNC
 from standfastctl.tasks.roll.roll import roll_out
 from standfastctl.tasks.roll.step import SERVERS
@@ -47,8 +47,13 @@ def plan(run: Run) -> Plan:
     ahead = [voters_of(found.step)]
     for voter in sorted(voters_of(cluster) - ahead[0]):
         ahead.append(ahead[-1] | {voter})
+    known = {number for number, _ in _before(found)}
+    new = [name for name, voter in cluster.voters.items() if voter.voter_id not in known]
     return Plan(
-        [Step("add the voters, one at a time", partial(grow, run))],
+        [
+            Step("add the voters, one at a time", partial(grow, run)),
+            *OwnRoles(cluster, new).steps(),
+        ],
         [
             following(cluster, found, seen).what,
             table_of(cluster, [_before(found)], ahead),

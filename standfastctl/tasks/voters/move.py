@@ -20,7 +20,7 @@ from standfastctl.cluster.voters.steps import Voters, members, steps
 from standfastctl.errors import RefusedError
 from standfastctl.queries import ask
 from standfastctl.tasks import waiting
-from standfastctl.tasks.deploy import deploy
+from standfastctl.tasks.deploy import OwnRoles, deploy
 from standfastctl.tasks.roll.roll import Roll, roll_out
 from standfastctl.tasks.runner import Operation, Plan, Question, Run, Step
 from standfastctl.tasks.voters import grow
@@ -64,8 +64,14 @@ class MoveVoter(Operation):
             # If it stops, move-voter would find nothing to move.
             roll_out(run, again=f"standfastctl roll{resume.flags(resume.kept('wait'))}")
 
+        known = {address for _, address in frozenset.intersection(*running)}
+        new = [name for name, voter in cluster.voters.items() if voter.address not in known]
         return Plan(
-            [Step("change the voters, one at a time", move), Step("roll the other services", tell)],
+            [
+                Step("change the voters, one at a time", move),
+                Step("roll the other services", tell),
+                *OwnRoles(cluster, new).steps(),
+            ],
             [table_of(everybody, running, ahead)],
             Question(),
         )

@@ -11,6 +11,7 @@ import stat
 import subprocess
 import tarfile
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -273,3 +274,21 @@ def test_without_its_program_it_says_how_to_get_it(
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(OSError, match=f"{name} is not installed here: apt-get install {name}"):
         encrypt.encrypted(b"content", recipient)
+
+
+@pytest.mark.parametrize("recipient", ["", "age1qqq"])
+def test_it_has_the_roles_and_hooks_and_names_what_is_missing(
+    recipient, cluster, tmp_path, monkeypatch, capsys
+):
+    plain, secret = {"roles/a/deploy.py", "roles/a/t/x.j2", "quiet.sh"}, {"roles/a/key", "token"}
+    for name in (*plain, *secret):
+        put(tmp_path, name)
+    roles = "roles: {gone: {}, a: {secrets: {k: roles/a/key, t: token, l: lost}}}"
+    of = loaded(tmp_path, roles, "hooks: {before: [sh, ./quiet.sh, /etc/passwd, .]}")
+    monkeypatch.setattr(backup, "encrypted", lambda content, _: content)
+    without = backup.files(replace(of, roles={}, hooks=None)) | backup.secret_files(cluster)
+    backup.make(of, str(file := tmp_path / "it"), recipient)
+    found = archive.unpack(file.read_bytes(), "it").files.keys() - without.keys()
+    assert found == (plain | secret if recipient else plain)
+    said = capsys.readouterr().out
+    assert "not the role gone" in said and "not a secret of the role a" in said

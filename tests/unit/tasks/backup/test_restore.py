@@ -299,3 +299,9 @@ def test_a_file_that_is_no_backup_ends_with_2(tmp_path, fake):
     for name, why in (("other", "not a backup"), ("nowhere", "No such file")):
         done = fake.run(f"restore {tmp_path / name}")
         assert (done.code, why in done.err) == (2, True)
+
+
+def test_roles_come_last_and_do_not_fail_it(machines, fake):
+    fake.give_role("kafka1", fails="deploy.py:3: oops")
+    done = machines.restore()
+    assert (done.code, fake.sent[-1]) == (0, ("kafka1", "role")) and "deploy.py:3" in done.err

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from itertools import chain, repeat
 from pathlib import Path
 
@@ -16,6 +17,7 @@ import pytest
 
 from standfastctl.cluster.maintenance import commands
 from standfastctl.cluster.maintenance.needs import needs as read
+from standfastctl.cluster.model import Hooks
 from standfastctl.cluster.system.system import System
 from standfastctl.tasks.maintenance import machines, needs
 
@@ -189,3 +191,12 @@ def test_an_apt_that_fails_is_not_taken_for_one_without_upgrades(tmp_path: Path)
         capture_output=True, text=True, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"},
     )  # fmt: skip
     assert (done.returncode, "apt does not say what is new" in done.stderr) == (1, True)
+
+
+def test_hooks_surround_the_upgrade_and_the_reboot_of_a_patch(fake, needed, tmp_path):
+    note = f"echo $STANDFAST_COMMAND $STANDFAST_ACTION $STANDFAST_RESULT >> {tmp_path}/noted"
+    fake.cluster = replace(fake.cluster, hooks=Hooks(("sh", "-c", note), ("sh", "-c", note), 3600))
+    needed[HOST]["upgrades"] = ["libc6"]
+    assert fake.run(f"patch {HOST} --yes").code == 0
+    noted = (tmp_path / "noted").read_text().splitlines()
+    assert noted == ["patch install", "patch install ok", "patch reboot", "patch reboot ok"]

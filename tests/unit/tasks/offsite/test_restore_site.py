@@ -180,3 +180,11 @@ def test_status_gives_the_age_and_the_shippers_reason():
         machines[name] = replace(machines[name], units={**machines[name].units, **unit})
     found = offsite.view(cluster, replace(seen, machines=machines))
     assert (round(found.seconds, -1), found.by, found.said) == (90, "kafka2", "why")
+
+
+def test_roles_come_last_and_do_not_fail_it(site, fake):
+    fake.patch(restore, "_write", lambda *_: None)
+    fake.patch(restore.restore, "wait_until_whole", lambda *_: None)
+    fake.give_role("witness1", fails="deploy.py:3: oops")
+    done = site("--yes")
+    assert (done.code, fake.sent[-1]) == (0, ("witness1", "role")) and "deploy.py:3" in done.err

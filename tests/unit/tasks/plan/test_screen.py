@@ -12,7 +12,7 @@ from standfastctl.cluster.plan.plan import FileDiff, Plan, plan
 from standfastctl.cluster.plan.refused import Refusal
 from standfastctl.cluster.plan.steps import Change, Step
 from standfastctl.cluster.security.grants import grants
-from standfastctl.tasks.plan.plan import as_object, following, topics
+from standfastctl.tasks.plan.plan import as_object, following, topics, with_roles
 from standfastctl.tasks.plan.screen import show
 from tests.unit import programs_base
 from tests.unit.cluster.plan.plan_base import lab_with, seen
@@ -82,3 +82,16 @@ def test_a_refusal_or_a_gap_comes_first_and_nothing_is_promised():
     assert first.index("ports.kafka") < first.index("kafka3") < first.index("kafka4")
     assert "restarts" not in first
     assert "\n".join(rest).index("9093") < "\n".join(rest).index("kafka4")
+
+
+def test_a_roles_change_is_something_to_do_and_its_failure_leaves_the_plan_incomplete(fake):
+    fake.give_role("hosts")
+    found = with_roles(fake.cluster, Plan())
+    assert (found.code, following(found), fake.sent) == (2, "standfastctl deploy", [])
+    assert (
+        "  kafka1, kafka2, kafka3: role mine: Do it" in lines(found) and "mine" in lines(found)[0]
+    )
+    assert [row["place"] for row in as_object(fake.cluster, found)["roles"]] == ["deploy.py:1"]
+    fake.give_role("hosts", fails="deploy.py:3: oops")
+    found = with_roles(fake.cluster, Plan())
+    assert (found.code, found.unasked) == (1, {"role mine": "deploy.py:3: oops"})

@@ -151,3 +151,10 @@ def test_a_guardian_knows_the_brokers_of_the_file_that_it_runs_with():
     found = unaware(HEALTHY, LAB.hosts.values(), [1, 2, 3, 4])
     assert [one.found for one in found] == ["it does not know broker 4"] * 3
     assert unaware(replace(HEALTHY, machines={}), LAB.hosts.values(), [1])
+
+
+def test_an_added_host_gets_its_roles_also_when_the_command_resumes(fake, it):
+    fake.patch(guardians, "findings", lambda *_: [])
+    fake.give_role("hosts")
+    assert (fake.run("add kafka4 --dry").code, fake.got("^role")) == (0, [])
+    assert (fake.run("add kafka4 --yes").code, fake.got("^role")) == (0, ["kafka4"])

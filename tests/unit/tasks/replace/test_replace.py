@@ -39,7 +39,7 @@ def it(fake):
     def program(command, asked, quiet=False):
         what = command[3].rpartition(".")[2] if "verify" in " ".join(command) else asked.part
         note(what)
-        it.reach[what] = set(asked.only)
+        it.reach[what], it.last = set(asked.only), asked
         if what is Part.SERVICES:
             fake.state(it.then)
             fake.down.clear()
@@ -237,3 +237,13 @@ def test_an_unfit_machine_gets_nothing_but_a_missing_python(fake, it, system, pa
     assert (done.code, it.done) == (1, ["preflight"])
     assert [f"install {package};" in line for _, line in fake.sent] == [True] * bool(package)
     assert "kafka2: SELinux is off: enforcing" in done.out
+
+
+@pytest.mark.parametrize("fails", [None, "deploy.py:3: oops", OSError("gone"), KeyboardInterrupt()])
+def test_a_role_runs_on_the_new_machine_and_cannot_stop_the_replacement(fake, it, fails):
+    fake.give_role("all", fails=fails)
+    done = fake.run(LINE)
+    assert (done.code, it.done, fake.got("^role")) == (0, [*FIRST, *FILLED, *LAST], ["kafka2"])
+    checked = [role.machines for role in it.last.cluster.roles.values()]
+    assert checked == ([] if fails else [("kafka2",)])
+    assert ("later: standfastctl deploy" in done.err) == bool(fails)

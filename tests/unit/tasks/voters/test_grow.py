@@ -336,3 +336,9 @@ def test_a_dry_run_shows_the_steps_and_a_removal_is_refused(it, fake):
     assert "nothing to move" in fake.run("move-voter --yes").out
     fake.cluster = THREE
     assert "would stay registered" in fake.run("move-voter --yes").err
+
+
+def test_the_new_voters_get_their_roles(it, fake):
+    fake.cluster = FIVE
+    fake.give_role("all")
+    assert (fake.run("move-voter --yes").code, fake.got("^role")) == (0, list(NAMES[3:]))

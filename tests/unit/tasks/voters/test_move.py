@@ -182,3 +182,8 @@ def test_what_cannot_be_done_changes_nothing(fake, world, moved, before):
     refusals = iter([*before, RefusedError("witness2 does not answer", "ssh")])
     fake.patch(move, "refusal", lambda *_: next(refusals))
     assert (moved(MOVED), world.done) == (1, [])
+
+
+def test_only_the_new_voter_gets_its_roles(world, moved, fake):
+    fake.give_role("all")
+    assert (moved(replace(MOVED, roles=fake.cluster.roles)), fake.got("^role")) == (0, ["witness3"])
