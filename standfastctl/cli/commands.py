@@ -590,6 +590,27 @@ def remove(**given: Any) -> Operation:
 
 @operation(
     Group.MACHINES,
+    flag("--data", "also delete the log, its metadata, spools, SQLite sinks and metrics, for good"),
+    flag("--discard", "with --data, accept the loss of records that are not delivered yet"),
+    flag("--authority", "also delete the authority's folder on this control node"),
+    option("--confirm NAME", "the cluster's name, instead of typing it"),
+    flag("-y --yes", "do not ask for the cluster's name, unless --data or --authority is given"),
+    wait(60, "how long the spools, and then the readers, may take to catch up"),
+    WITHOUT,
+)
+def destroy(**given: Any) -> Operation:
+    """Remove the whole cluster from its machines, and keep its data unless told otherwise.
+
+    It shows what goes and what stays, and asks for the cluster's name. Without `--data`, a deploy
+    brings the cluster back with every record. Run it again to resume.
+    """
+    from standfastctl.tasks.destroy.destroy import Destroy
+
+    return Destroy(**given)
+
+
+@operation(
+    Group.MACHINES,
     argument("host", "its name in the inventory, or several with commas"),
     flag("--off", "confirm that the old machine is switched off, and will stay off"),
     option(

@@ -81,7 +81,7 @@ def test_a_hardened_host_is_deployed_onto_as_the_others_are(cluster: Cluster, la
     assert "noexec" in connect.run(cluster, host.name, "findmnt -n -o OPTIONS /tmp")
     assert "Authorised use only" in connect.run(cluster, host.name, "bash -lc true")
     assert not network.answers(lab.plan.title, str(host.address), 22)
-    kept = connect.run(cluster, host.name, "cat /etc/hosts").splitlines()
+    kept = connect.run(cluster, host.name, "sed 's/ #.*//' /etc/hosts").splitlines()
     assert kept[0] == f"127.0.0.1 localhost {host.name}.{lab.plan.name}.example"
     assert f"{host.address} {host.name}.{lab.plan.name}.example data-{host.name}" in kept
     assert f"{host.address} {host.name}" in kept

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 BEGIN = "# Standfast: the cluster's machines"
 END = "# Standfast: end"
+REPLACED = "# Standfast replaced: "  # then the line as it was, which `destroy` puts back
 
 
 def with_machines(text: str, addresses: Mapping[str, str]) -> str:
@@ -17,13 +18,20 @@ def with_machines(text: str, addresses: Mapping[str, str]) -> str:
     bind where no other host reaches it. Those names therefore get the host's address.
     """
     lines = re.sub(rf"{BEGIN}\n.*?{END}\n", "", text, flags=re.DOTALL).splitlines()
-    kept = [one for line in lines if (one := _without(line, addresses)) is not None]
+    kept = [_changed(line, addresses) for line in lines]
     own = [f"{address} {name}" for name, address in addresses.items()]
     return "\n".join([*kept, BEGIN, *own, END]) + "\n"
 
 
-def _without(line: str, addresses: Mapping[str, str]) -> str | None:
-    """A line without the machines' names; None where nothing is left of it."""
+def _changed(line: str, addresses: Mapping[str, str]) -> str:
+    """A line without the machines' names, and with its first form as a comment if that differs."""
+    now, _, was = line.partition(REPLACED)
+    new = _without(now, addresses)
+    return line if new == now else f"{new} {REPLACED}{was or line}".lstrip()
+
+
+def _without(line: str, addresses: Mapping[str, str]) -> str:
+    """A line without the machines' names; "" where nothing is left of it."""
     entry, sign, comment = line.partition("#")
     address, *names = entry.split() or [""]
     left = [name for name in names if name not in addresses]
@@ -32,4 +40,4 @@ def _without(line: str, addresses: Mapping[str, str]) -> str | None:
         address = next((addresses[name] for name in (*names, *short) if name in addresses), "")
     elif left == names:
         return line
-    return " ".join([address, *left, sign + comment]).rstrip() if address and left else None
+    return " ".join([address, *left, sign + comment]).rstrip() if address and left else ""

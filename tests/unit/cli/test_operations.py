@@ -35,6 +35,7 @@ LINES = [
     "patch kafka1",
     "add kafka1 --rate 2MB",
     "remove kafka3 --clean",
+    "destroy --data --discard --authority --confirm lab --without app1",
     "replace kafka1,kafka2 --off --rate 2MB",
     "move-voter --wait 900",
     "prune --without app1",

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from standfastctl.cluster.files.hosts_file import with_machines
+from standfastctl.cluster.files.hosts_file import REPLACED, with_machines
 
 MACHINES = {"kafka1": "198.18.0.11", "kafka2": "198.18.0.12"}
 
 
 def test_a_hosts_own_name_never_maps_to_127_0_1_1() -> None:
     found = with_machines("127.0.0.1 localhost\n127.0.1.1 kafka1\n", MACHINES)
-    assert "127.0.1.1" not in found
+    assert not [line for line in found.splitlines() if line.startswith("127.0.1.1")]
     assert "127.0.0.1 localhost" in found
     assert "198.18.0.11 kafka1" in found
 
@@ -29,7 +29,7 @@ def test_a_hosts_own_name_never_maps_to_127_0_1_1() -> None:
 )
 def test_only_the_machines_names_are_taken_off_a_line(line: str, becomes: str) -> None:
     once = with_machines(f"{line}\n", MACHINES)
-    assert once.splitlines()[0] == becomes
+    assert once.splitlines()[0] == becomes + f" {REPLACED}{line}" * (becomes != line)
     assert with_machines(once, MACHINES) == once
 
 

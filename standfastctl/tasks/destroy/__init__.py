@@ -1,0 +1,1 @@
+"""`standfastctl destroy`: take a cluster off its machines."""
