@@ -203,6 +203,7 @@ def deploy(dry: bool, yes: bool, verbose: bool, allow: str) -> int:
 
     Starts what is not running. A change to a running broker, voter or consumer is only staged:
     `standfastctl roll` applies it. Relays and monitors restart at once if their files change.
+    The inventory's own roles run last.
     Unless the cluster is a lab, it shows what it would change and asks first. It is safe to run
     again.
     """

@@ -11,7 +11,7 @@ import pytest
 
 from standfastctl.cluster.inventory.load import load
 from standfastctl.request import Request, sent
-from standfastctl.tasks import journal
+from standfastctl.tasks import journal, lock
 from tests.servers.ssh_hosts import BASH, HOSTS, three
 
 START = """
@@ -172,3 +172,12 @@ def test_without_roles_nothing_of_theirs_is_imported(start):
     code, said = ended(start(yes=True, variables={"PYTHONVERBOSE": "1"}))
     assert code == 0 and "deployer.report" in said
     assert "deployer.own_roles" not in said and "roll.hooks" not in said
+
+
+@pytest.mark.drill
+def test_the_lock_is_kept_while_a_role_runs(start, tmp_path):
+    """The machines release it after SILENCE seconds without a heartbeat."""
+    code = f"server.shell('sleep {lock.SILENCE + 5}; ! flock -n $HOME/run/*.lock true')"
+    with_role(start, tmp_path, f"from pyinfra.operations import server\n{code}")
+    code, said = ended(start(yes=True))
+    assert code == 0, said

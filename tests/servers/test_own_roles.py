@@ -126,9 +126,10 @@ def test_verify_runs_a_roles_check_on_its_machines_with_its_vars(project, tmp_pa
     """In a process of its own: Standfast's package `roles` must not get in the way."""
     check = f"def test_mine(host, role_vars):\n    assert role_vars['top'] != '{tmp_path}'\n"
     project("", {"test_mine.py": check})
+    (tmp_path / "roles/mine").rename(tmp_path / "roles/kafka")
     text = project.inventory.read_text()
     project.inventory.write_text(
-        text.replace("  mine:\n", "  gone: {}\n  mine:\n    machines: [kafka2]\n")
+        text.replace("  mine:\n", "  gone: {}\n  kafka:\n    machines: [kafka2]\n")
     )
     done = subprocess.run(
         [sys.executable, "-P", "-m", "standfastctl", "verify", "--json", "-k", "test_mine"],
@@ -137,4 +138,4 @@ def test_verify_runs_a_roles_check_on_its_machines_with_its_vars(project, tmp_pa
     )  # fmt: skip
     (result,) = json.loads(done.stdout)
     assert (done.returncode, result["machine"], result["outcome"]) == (1, "kafka2", "failed")
-    assert "roles/mine/test_mine.py:2" in result["text"] and "roles/gone" in done.stderr
+    assert "roles/kafka/test_mine.py:2" in result["text"] and "roles/gone" in done.stderr

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -13,6 +14,7 @@ from contextlib import contextmanager, suppress
 from standfastctl import paths, resume
 from standfastctl.cluster.model import Cluster, Hooks
 from standfastctl.cluster.roll.due import Due
+from standfastctl.errors import RefusedError
 from standfastctl.tasks.roll.screen import View
 from standfastctl.tasks.roll.step import Stopped
 
@@ -24,9 +26,10 @@ SHOWN_BYTES = 2000  # of the end of a hook's output
 class HookFailed(Stopped):
     """A hook could not be started, exited with an error, or took too long."""
 
-    def remedy(self, again: str) -> str:
-        """Return the next step; `again` is the line that resumes the roll."""
-        return f"fix the hook, and run {again} to resume; or go on without hooks: {SKIP}=1 {again}"
+
+def remedy(again: str) -> str:
+    """Return the next step after a broken hook; `again` is the line that resumes the roll."""
+    return f"fix the hook, and run {again} to resume; or go on without hooks: {SKIP}=1 {again}"
 
 
 class StepHooks:
@@ -38,12 +41,20 @@ class StepHooks:
         hooks = cluster.hooks if cluster.hooks and not self.skipped else Hooks()
         self.before, self.after, self.seconds = hooks.before, hooks.after, hooks.timeout
 
-    def preview(self) -> list[str]:
-        """Return the plan's lines on the hooks. Their arguments may hold a token."""
+    def preview(self, again: str) -> list[str]:
+        """Return the plan's lines on the hooks, without their arguments, which may hold a token.
+        Raises RefusedError for one that is missing: `after` would fail with a pager silenced.
+        """
         if self.skipped:
             return [f"no hook runs: {SKIP}=1"]
         commands = {"before": self.before, "after": self.after}
-        return [f"{when} each step: {words[0]}" for when, words in commands.items() if words]
+        programs = {when: words[0] for when, words in commands.items() if words}
+        for when, program in programs.items():
+            if not shutil.which(paths.PROJECT / program if "/" in program else program):
+                where = f"from {paths.PROJECT}" if "/" in program else "in PATH"
+                why = f"hooks.{when}: {program} is not found {where}, or is not executable"
+                raise RefusedError(why, remedy(again))
+        return [f"{when} each step: {program}" for when, program in programs.items()]
 
     @contextmanager
     def around(self, step: Due) -> Iterator[None]:

@@ -34,7 +34,7 @@ from standfastctl.queries import ask
 from standfastctl.tasks import rendered
 from standfastctl.tasks.lock import Held, Lock
 from standfastctl.tasks.roll.finalize import finalize
-from standfastctl.tasks.roll.hooks import HookFailed, StepHooks
+from standfastctl.tasks.roll.hooks import HookFailed, StepHooks, remedy
 from standfastctl.tasks.roll.journal import Journal, durations
 from standfastctl.tasks.roll.prune import old
 from standfastctl.tasks.roll.retire import retire
@@ -151,7 +151,7 @@ class Roll:
             self.go(steps)
             return then()
 
-        preview = [*self.view.table(steps), *self.hooks.preview()]
+        preview = [*self.view.table(steps), *self.hooks.preview(self.again)]
         return Plan([Step(f"{self.task}: {names(steps)}", take)], preview, Question())
 
     def complete(self) -> None:
@@ -182,7 +182,7 @@ class Roll:
             lines = [f"stopped after {since(began)}, {len(self.done)} done: {stop}", *stop.findings]
             then = f"standfastctl status; once that is fixed, run {self.again} to resume"
             if isinstance(stop, HookFailed):
-                then = stop.remedy(self.again)
+                then = remedy(self.again)
             raise CommandError("\n  ".join(map(str, [*lines, self.left()])), then) from None
         except KeyboardInterrupt:
             self.journal.write("stopped", f"interrupted, {len(self.done)} done")

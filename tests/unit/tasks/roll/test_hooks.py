@@ -57,10 +57,14 @@ def test_one_that_fails_before_a_step_stops_the_roll_there_and_can_be_skipped(fa
     assert fake.got(RESTART) == ["kafka1", "kafka2"] and len(noted()) == 4
 
 
-def test_a_hook_that_is_missing_stops_the_roll(fake, hooked):
-    fake.cluster = replace(fake.cluster, hooks=Hooks(before=("hooks/none.sh",)))
+@pytest.mark.parametrize(("when", "mode"), [("after", 0o644), ("before", 0o755)])
+def test_no_step_is_taken_with_a_hook_that_cannot_be_run(when, mode, fake, hooked):
+    (script := paths.PROJECT / "pager.sh").write_text("#!/no/such/shell\n")
+    script.chmod(mode)
+    fake.cluster = replace(fake.cluster, hooks=Hooks(**{when: ("./pager.sh",)}))
     done = fake.run("roll --yes")
-    assert (done.code, fake.got(RESTART)) == (1, []) and "hooks/none.sh" in done.err
+    assert (done.code, fake.got(RESTART)) == (1, [])
+    assert "./pager.sh" in done.err and "SKIP_HOOKS=1" in done.next
 
 
 def test_a_hook_that_hangs_is_ended_with_all_that_it_started(tmp_path):
