@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 
@@ -34,12 +35,14 @@ from standfastctl.cluster.observed.seen import MachineSeen, Registry, Snapshot, 
 from standfastctl.cluster.observed.snapshot import registry
 from standfastctl.cluster.plan import last_stand, metadata_version, occupied, racks, sinks
 from standfastctl.cluster.plan.refused import refusals
-from standfastctl.cluster.plan.steps import Step, steps
+from standfastctl.cluster.plan.steps import Step, after, steps
+from standfastctl.cluster.roll import holds
 from standfastctl.connect import cluster, ssh
 from standfastctl.queries import ask
 from standfastctl.request import Part
 from standfastctl.tasks import lock
 
+CONTROLS_SECONDS = 3.0  # behind a bastion Kafka never answers, and the roll asks again
 _asking = threading.Lock()
 stale: list[Step] = []  # what needs a roll after this deploy, once `report` has run
 
@@ -155,6 +158,12 @@ def report() -> None:
         close_secrets(cluster().secrets)
     machines = _machines()
     due = steps(cluster(), _sets(machines), _snapshot(machines))
+    if any(step.service in cluster().consumers for step in due):  # else Kafka need not be asked
+        controls, sets = ask.controls(cluster(), CONTROLS_SECONDS), _sets(machines)
+        due = steps(cluster(), sets, replace(_snapshot(machines), controls=controls))
+        staged = {name: after(machine, sets[name]) for name, machine in machines.items()}
+        for sentence in holds.notes(controls, staged):
+            logger.warning(sentence)
     stale[:] = [step for step in due if step.kind != "apply" or step.changes]
     warn = logger.getChild("staged").warning  # `standfastctl deploy` has these in its summary
     for step in stale:

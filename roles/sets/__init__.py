@@ -5,6 +5,7 @@
                          current          what the service runs on: moved by its first start, then
                                           by a roll alone
                          good             what it last was healthy with
+                         previous         a consumer's last good set of another version
 /run/standfast/<service>/fingerprint      what the running process started with
                          applied          what a roll made it run as since, without a restart
 """

@@ -412,6 +412,33 @@ def move_consumer(**given: Any) -> Operation:
 
 @operation(
     Group.EVERY_DAY,
+    argument("action", "pause, resume or rollback"),
+    argument("name", "a consumer of the inventory"),
+    option("--to VERSION", "with rollback: the version, if the hosts have different ones"),
+    flag("--undo", "with rollback: let the next roll start the rolled-back version again"),
+    wait(60, "how long the consumer may take to stop, or to make progress"),
+    WITHOUT,
+)
+def consumer(action: str, name: str, to: str, undo: bool) -> Operation:
+    """Pause or resume a consumer, or roll it back to its previous version.
+
+    Both hold on every host, through deploys, rolls and boots, and neither skips a record. A
+    rollback uses the files that the hosts have kept, and lasts until another version is rolled.
+    """
+    from standfastctl.tasks.consumer.pause import Pause, Resume
+    from standfastctl.tasks.consumer.rollback import RollBack, UndoRollback
+
+    if action not in ("pause", "resume", "rollback"):
+        raise click.UsageError(f"{action}: no such action; give pause, resume or rollback first.")
+    if bool(to) + undo > (action == "rollback"):
+        raise click.UsageError("Only rollback takes --to or --undo, and only one of them.")
+    if action == "rollback":
+        return UndoRollback(name) if undo else RollBack(name, to)
+    return Pause(name) if action == "pause" else Resume(name)
+
+
+@operation(
+    Group.EVERY_DAY,
     argument("name", "an application's group, or a consumer that the inventory no longer names"),
     option("--topic TOPIC", "only in this topic"),
     WITHOUT,

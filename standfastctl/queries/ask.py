@@ -23,8 +23,8 @@ from standfastctl import connect
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.look_at import asked
-from standfastctl.cluster.observed.seen import BARE
-from standfastctl.cluster.observed.snapshot import NONSENSE, Answer
+from standfastctl.cluster.observed.seen import BARE, Control
+from standfastctl.cluster.observed.snapshot import NONSENSE, Answer, control
 from standfastctl.cluster.system.shell import NO_PYTHON, python, tool
 from standfastd.servers import ask, ask_kafka
 from standfastd.servers.ask_kafka import complaint
@@ -34,7 +34,7 @@ LOOK = Path(__file__).with_name("look.py")
 for library in ("kafka", "zookeeper"):
     logging.getLogger(f"standfast.{library}").addHandler(logging.NullHandler())
     logging.getLogger(f"standfast.{library}").propagate = False
-SERVERS = ("voters", "registry", "brokers", "topics", "groups", "offsets", "overrides")
+SERVERS = ("voters", "registry", "brokers", "topics", "groups", "offsets", "controls", "overrides")
 EVERYTHING = ("machines", *SERVERS)
 DOUBT = 1.0  # seconds without any server's answer, after which a machine asks the servers
 
@@ -152,6 +152,13 @@ def topics(cluster: Cluster) -> Answer:
     """Every topic with its partitions and settings."""
     connect.measure(cluster)
     return ask_kafka.topics(cluster.bootstrap.split(","))
+
+
+def controls(cluster: Cluster, seconds: float = deadlines.ANSWER) -> dict[str, Control]:
+    """Ask whether each consumer is paused or rolled back."""
+    brokers = list(cluster.there(cluster.brokers).values())
+    found = ask_kafka.controls(cluster.consumers, brokers, time.monotonic() + seconds)
+    return {name: control(answer) for name, answer in found["controls"].items()}
 
 
 def registry(cluster: Cluster) -> Answer:

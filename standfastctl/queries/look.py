@@ -127,7 +127,7 @@ def sets(asked: Mapping[str, list[str]]) -> dict[str, Any]:
     found = {}
     for service, secrets in asked.items():
         folder, run = SETS / service, Path("/run/standfast", service)
-        links = {name: link(folder / name) for name in ("staged", "current", "good")}
+        links = {name: link(folder / name) for name in ("staged", "current", "good", "previous")}
         started = text(run / "fingerprint").strip() or None
         links["started"] = started
         # What was applied to the running process since, without a restart.

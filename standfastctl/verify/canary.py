@@ -11,7 +11,7 @@ import json
 import secrets
 import time
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
@@ -78,7 +78,7 @@ def landed(flight: Flight, consumer: str, broker: int) -> list[Finding]:
     return [Finding(what, f"{len(CODECS)} records in the sink of {consumer}", found, where)]
 
 
-def fly(cluster: Cluster, artifacts: Artifacts) -> Flight:
+def fly(cluster: Cluster, artifacts: Artifacts, paused: Collection[str] = ()) -> Flight:
     """Send records through each broker; wait until all are in every sink, or too long."""
     brokers = sorted(host.broker_id for host in cluster.hosts.values())
     there = {b: n for n, b in enumerate(brokers) if b not in cluster.dead_brokers}
@@ -88,7 +88,7 @@ def fly(cluster: Cluster, artifacts: Artifacts) -> Flight:
             flight.unsent |= unsent
     sent = [broker for broker in there if broker not in flight.unsent]
     began = time.monotonic()
-    left = cluster.with_sinks if sent else {}
+    left = {n: of for n, of in cluster.with_sinks.items() if sent and n not in paused}
     for turn, _ in enumerate(turns(ARRIVED, PAUSE) if left else ()):
         _ask(cluster, artifacts, flight, left, turn)
         flight.waited = time.monotonic() - began

@@ -11,6 +11,7 @@ from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.observed.seen import (
     BrokerSeen,
     ClockSeen,
+    Control,
     MachineSeen,
     Registry,
     TopicsSeen,
@@ -35,7 +36,8 @@ class Looks:
         self._pool = ThreadPoolExecutor(max_workers=many)
         start, there = self._pool.submit, cluster.there
         # The canary first: it needs the longest, and the others' answers do not wait for it.
-        self._canary = start(canary.fly, cluster, artifacts)
+        self._controls = start(ask.controls, cluster)
+        self._canary = start(lambda: canary.fly(cluster, artifacts, self.paused()))
         self._machines = {n: start(self._look, v) for n, v in there(cluster.managed).items()}
         # A producer's clock is its owner's to keep.
         ours = {n: m for n, m in there(cluster.machines).items() if n not in cluster.producers}
@@ -74,6 +76,14 @@ class Looks:
     def topics(self) -> TopicsSeen:
         """Every topic of the cluster."""
         return self._topics.result()
+
+    def controls(self) -> dict[str, Control]:
+        """Whether each consumer is paused or rolled back."""
+        return self._controls.result()
+
+    def paused(self) -> list[str]:
+        """The consumers that are paused."""
+        return [name for name, control in self.controls().items() if control.paused_by]
 
     def canary(self) -> canary.Flight:
         """What became of this session's canary."""

@@ -27,6 +27,7 @@ from standfastd.probe.cluster_alarms import LATE
 FRESH = 60.0  # seconds after which a probe's look counts no more
 DAY = 86_400.0
 MOST_TOPICS = 30
+PAUSED = "consumer_paused_timestamp_seconds"
 RUNGS = {
     "full": "All replicas are in sync, and all voters are healthy.",
     "degraded": "All partitions accept writes, but something is down or lagging.",
@@ -172,7 +173,9 @@ class View:
         tone = "good" if count == len(hosts) else "warn" if covered else "bad"
         runs = Cell(f"on {count:.0f} of {len(hosts)}", tone) if units else UNKNOWN
         files = self.all("collector_file_complete", collector=name)
-        if not all(one.value for one in self.all("collector_sink_up", collector=name)):
+        if paused := self.most(PAUSED, consumer=name) is not None:
+            runs = Cell("paused", "warn")
+        elif not all(one.value for one in self.all("collector_sink_up", collector=name)):
             runs = Cell("waiting for its sink", "bad")
         elif self.most("collector_stuck_partitions", collector=name):
             runs = Cell("stuck", "bad")
@@ -181,7 +184,18 @@ class View:
         if (late := self.most("consumer_lag_seconds", consumer=name)) is None:
             return [runs, UNKNOWN, UNKNOWN]
         records = Cell(f"{self.most('consumer_lag_records', consumer=name):,.0f}")
-        return [runs, records, Cell(span(late), "bad" if late > LATE else "")]
+        return [runs, records, Cell(span(late), "bad" if late > LATE and not paused else "")]
+
+    def paused(self) -> Rows:
+        """Return a row for each paused consumer: by whom, since when, and how to resume it."""
+        return {
+            (name := one.labels["consumer"]): [
+                Cell(one.labels["by"]),
+                Cell(utc(one.value, "%F %T UTC"), "warn"),
+                Cell(f"standfastctl consumer resume {name}"),
+            ]
+            for one in self.all(PAUSED)
+        }
 
     def late(self) -> Rows:
         """Return a row for each consumer that is late or stuck, or has never committed."""

@@ -67,6 +67,11 @@ def lag_seconds(answer: Mapping[str, Any], name: str, now: float) -> float | Non
     return max(0.0, now - float(group["waiting"] or now))
 
 
+def paused(answer: Mapping[str, Any]) -> dict[str, Mapping[str, Any]]:
+    """Return the notes of the paused consumers, by name."""
+    return {name: of for name, of in answer.get("controls", {}).items() if of.get("paused_by")}
+
+
 def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
     """Yield each readable group's lag from `standfast ask`'s answer; `now` in Unix seconds."""
     ends = answer.get("ends", {}).get("ends", {})
@@ -76,6 +81,9 @@ def of_consumers(answer: Mapping[str, Any], now: float) -> Iterator[Sample]:
             lag = sum(max(0, ends[topic][partition] - at) for topic, partition, at in read)
             yield sample("consumer_lag_records", lag, consumer=name)
             yield sample("consumer_lag_seconds", waits, consumer=name)
+    for name, note in paused(answer).items():
+        since, by = note.get("paused_at", 0), note["paused_by"]
+        yield sample("consumer_paused_timestamp_seconds", since, consumer=name, by=by)
     for name, lag in answer.get("offsets", {}).get("lag", {}).items():
         if lag is not None:
             yield sample("application_lag_records", lag, group=name)
@@ -86,7 +94,7 @@ def of_late(answer: Mapping[str, Any], before: Mapping[str, Any], now: float) ->
     answer: a partition is stuck if nothing that is late on its host has moved since.
     """
     for name, group in answer.get("groups", {}).items():
-        if "complaint" in group:
+        if "complaint" in group or name in paused(answer):
             continue
         then = before.get("groups", {}).get(name, {})
         late = [at for at in group.get("behind", ()) if now - (at["since"] or now) > LATE]

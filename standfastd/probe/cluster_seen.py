@@ -171,7 +171,7 @@ def outgrown(host: Host) -> list[str] | None:
 
 def asked(host: Host, program: Sequence[str]) -> dict[str, Any]:
     """What `standfast ask` says of brokers, consumers and topics; {} where it says nothing."""
-    parts = ["brokers", "groups", "offsets", "topics"]
+    parts = ["brokers", "groups", "offsets", "controls", "topics"]
     wanted = {"parts": parts, "brokers": host.brokers, "groups": host.groups}
     wanted["on_each_host"] = host.on_each_host
     return _printed([*program, "ask", json.dumps(wanted), "--seconds", f"{ANSWER:.0f}"]) or {}
@@ -186,10 +186,13 @@ def _printed(command: Sequence[str]) -> Any:
 
 
 def waiting(answer: Mapping[str, Any]) -> dict[str, float | None] | None:
-    """Return the age in seconds of each consumer's oldest unread record; None where unknown."""
+    """Return the age in seconds of each consumer's oldest unread record; None where unknown.
+    A paused consumer is not late.
+    """
     if "groups" not in answer:
         return None
-    return {name: figures.lag_seconds(answer, name, time.time()) for name in answer["groups"]}
+    ages = {name: figures.lag_seconds(answer, name, time.time()) for name in answer["groups"]}
+    return ages | dict.fromkeys(figures.paused(answer), 0.0)
 
 
 def told(path: Path) -> list[str]:

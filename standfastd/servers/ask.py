@@ -3,7 +3,8 @@
 `standfastctl status`, `plan` and `roll` run these queries on the control node; if that reaches the
 hosts only by SSH, they run `standfast ask` on one of them. The request:
 
-    {"parts": ["voters", "registry", "brokers", "topics", "groups", "offsets", "overrides"],
+    {"parts": ["voters", "registry", "brokers", "topics", "groups", "offsets", "controls",
+               "overrides"],
      "voters": {"kafka1": "198.18.0.11:2181"}, "brokers": {"kafka1": "198.18.0.11:9092"},
      "ids": {"kafka1": 1}, "groups": {"collector": ["trades"]}, "on_each_host": ["collector"]}
 
@@ -82,7 +83,7 @@ def servers(
         return {n: begun(partial(of_server, question, n, at)) for n, at in asked.items()}
 
     voters = of_each("voters", partial(voter, quorum), {"registry"})
-    brokers = of_each("brokers", ask_kafka.broker, {"topics", "groups", "offsets", "overrides"})
+    brokers = of_each("brokers", ask_kafka.broker, parts - {"voters", "registry"})
     deadline.healthy = lambda: (
         len(_good(brokers, _knows)) == len(brokers)
         and (not voters or bool(_good(voters, quorum.informed)))
@@ -139,6 +140,9 @@ def servers(
         pending["groups", ""] = begun(lambda: of_kafka(groups))
     if "offsets" in parts:
         pending["offsets", ""] = begun(lambda: of_kafka(partial(ask_kafka.offsets, of["groups"])))
+    if "controls" in parts:
+        controls = partial(ask_kafka.controls, of["groups"])
+        pending["controls", ""] = begun(lambda: of_kafka(controls))
     if "overrides" in parts:
         for name in of["brokers"]:
             pending["overrides", name] = begun(partial(of_broker, name))
@@ -154,6 +158,8 @@ def servers(
             found |= {"groups": dict.fromkeys(of["groups"], answer), "ends": answer}
         elif part == "groups":
             found |= answer
+        elif part == "controls":
+            found[part] = answer.get("controls") or dict.fromkeys(of["groups"], answer)
         elif name:
             found.setdefault(part, {})[name] = answer
         else:

@@ -17,9 +17,11 @@ from dataclasses import astuple
 from typing import Any
 
 from standfast import clients, deadlines
+from standfast.common.servers import controls as notes
 from standfast.common.servers import group_offsets, questions
 from standfast.common.servers.members import assigned
 from standfast.common.servers.topic_log import Next, following
+from standfast.errors import UserError
 from standfastd.servers import grants, host_groups, passwords, quotas
 from standfastd.servers.retention import AGES_GROUP, is_bookkeeping
 
@@ -182,6 +184,19 @@ def offsets(consumers: Collection[str], bootstrap: Sequence[str], until: Until =
             )
     commits = {name: [[*at, *of] for at, of in its.items()] for name, its in found.items()}
     return {"commits": commits, "lag": lag}
+
+
+def controls(consumers: Collection[str], bootstrap: Sequence[str], until: Until = None) -> Answer:
+    """Return "controls": each consumer's note on its pause and rollbacks, or a complaint."""
+
+    def one(name: str) -> Answer:
+        try:
+            return notes.read(name, bootstrap, left(until))
+        except (OSError, UserError) as error:
+            return complaint(error)
+
+    with ThreadPoolExecutor(max_workers=max(1, len(consumers))) as pool:
+        return {"controls": dict(zip(consumers, pool.map(one, consumers), strict=True))}
 
 
 def committed_offsets(

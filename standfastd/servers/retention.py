@@ -20,7 +20,7 @@ REPORT_GROUP = "standfast+retention"  # its one commit has the report of the las
 
 def is_bookkeeping(group: str) -> bool:
     """Whether Standfast keeps notes or proofs in this group, which reads nothing."""
-    return group in (AGES_GROUP, REPORT_GROUP) or group.endswith((SUFFIX, "+dismissed"))
+    return group in (AGES_GROUP, REPORT_GROUP) or group.endswith((SUFFIX, "+dismissed", "+control"))
 
 
 def retention_seconds(settings: Mapping[str, str]) -> float | None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from standfastctl import connect
 from standfastctl.verify.canary import landed
 from standfastctl.verify.looks import Looks
@@ -12,4 +14,6 @@ def test_a_record_through_each_broker_arrives_once(
     looks: Looks, broker: str, collector: str
 ) -> None:
     """arrives once in {collector}"""
+    if collector in looks.paused():
+        pytest.skip(f"{collector} is paused")
     hold(landed(looks.canary(), collector, connect.cluster().hosts[broker].broker_id))

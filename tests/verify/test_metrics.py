@@ -15,6 +15,7 @@ from standfastctl.cluster.health import metrics as health
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.health.machines import monitor_ports
 from standfastctl.cluster.monitoring.rules import SCRAPE
+from standfastctl.cluster.roll.holds import ON_HOLD
 from standfastctl.cluster.system.shell import finder
 from standfastctl.verify import machines
 from standfastctl.verify.looks import Looks
@@ -59,6 +60,7 @@ def test_every_service_has_its_metrics(looks: Looks, scraped: str) -> None:
     """metrics of every service"""
     cluster, units = connect.cluster(), looks.machine(scraped).units
     running = {unit for unit, shown in units.items() if shown.get("ActiveState") == "active"}
+    running -= {unit for unit in running if units[unit].get("StatusText", "").startswith(ON_HOLD)}
     at = (f"{cluster.scraped[scraped].address}:{cluster.ports.metrics}", "/metrics")
     tls = ["relay" if scraped in cluster.producers else "root"] if cluster.tls else []
     soon(scraped, lambda text: health.served(cluster, scraped, running, text), *at, *tls)

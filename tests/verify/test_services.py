@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from standfastctl import connect
 from standfastctl.cluster.files.unitfile import directives
 from standfastctl.cluster.health import services as health
 from standfastctl.cluster.observed.look_at import PLACES
+from standfastctl.cluster.roll import holds
 from standfastctl.cluster.system.shell import sh
 from standfastctl.verify import machines
 from standfastctl.verify.looks import Looks
@@ -24,7 +27,15 @@ def test_systemd_supervises_each_service_as_rendered(looks: Looks, managed: str)
 
 def test_every_process_started_with_what_is_staged(looks: Looks, managed: str) -> None:
     """running = current = staged"""
-    hold(health.current(looks.sets(managed), looks.machine(managed)))
+    machine, controls = looks.machine(managed), looks.controls()
+    back = {
+        name: note
+        for name, control in controls.items()
+        for note in holds.rolled_back({name: control}, {managed: machine})
+    }
+    hold(health.current([s for s in looks.sets(managed) if s.service not in back], machine))
+    if back:
+        pytest.skip("; ".join(f"{what}; next: {do}" for what, do in back.values()))
 
 
 def test_every_process_has_the_limits_of_its_unit(looks: Looks, managed: str) -> None:

@@ -85,16 +85,14 @@ def _variables(variables: Iterable[tuple[str, str]], end: str) -> str:
 
 
 def command(script: Script, names: Collection[str], standfast: str) -> list[str]:
-    """Return the words of a script's ExecStart; `names` are its files. systemd starts no relative
-    path, and ignores the unit's PATH. So these go through `standfast run`, as do variables.
+    """Return the words of a script's ExecStart; `names` are its files. `standfast run` waits
+    while it is paused, loads its variables, and finds a relative path or one on the unit's PATH.
     """
     first, *rest = located(script.command)
     if not first.startswith("/") and named(first) in names:
         first = f"./{named(first)}"
     options = ["--environment", f"{SETS}/{script.name}/current/{VARIABLES}"] * (VARIABLES in names)
-    searched = not first.startswith("/") and ("/" in first or script.requirements)
-    launcher = [standfast, "run", *options, "--"] if options or searched else []
-    return [*launcher, first, *rest]
+    return [standfast, "run", "--hold", *options, "--", first, *rest]
 
 
 def secret_texts(program: Program) -> set[str]:

@@ -15,12 +15,12 @@ from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from typing import Any
 
-from standfastctl.cluster.files import layout, program, readback
+from standfastctl.cluster.files import layout, program, readback, version
 from standfastctl.cluster.files.entrances import Entrance, entrances, listens, of_monitor
 from standfastctl.cluster.files.templating import as_yaml, environment
 from standfastctl.cluster.files.unitfile import quoted
 from standfastctl.cluster.inventory.handlers import import_path
-from standfastctl.cluster.inventory.program_files import VARIABLES, ProgramFile, digest
+from standfastctl.cluster.inventory.program_files import VARIABLES, VERSION, ProgramFile, digest
 from standfastctl.cluster.model import (
     CONTROLLER,
     CONTROLLER_IDS,
@@ -429,7 +429,7 @@ class _Renderer:
         unit = f"consumer-{name}.service"
         own = program.own(consumer) if isinstance(consumer, Program) else program.Own()
         trees = [tree.path] if (tree := self.artifacts.scripts.get(name)) else []
-        files = own.files
+        files = own.files | {VERSION: version.text(cluster, consumer, own, trees)}
         values: dict[str, object] = {"machine": machine, "consumer": consumer}
         if isinstance(consumer, Collector):
             sink = cluster.sinks.get(consumer.sink)

@@ -23,7 +23,7 @@ PROGRAM = re.compile(r"[\w./][\w./+@:=,-]*")
 RENDERED = (
     "consumer.properties", "producer.properties", "collector.toml", "pgpass",
     program_files.VARIABLES, program_files.SECRETS, program_files.MODES, program_files.DIGESTS,
-    program_files.MIGRATIONS,
+    program_files.MIGRATIONS, program_files.VERSION,
 )  # fmt: skip
 # Every look at a host lists the files, and a deploy holds them in memory.
 MOST_FILES, MOST_BYTES = 5000, 256 * 10**6

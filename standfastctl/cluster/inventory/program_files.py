@@ -27,6 +27,7 @@ VARIABLES = ".environment"  # its `env`
 SECRETS = f"{VARIABLES}.secret"  # its `secrets`
 MODES = ".modes"  # those that are not 0644, so that a new mode makes a new set
 DIGESTS = ".digests"  # of the files that a look at the host need not read
+VERSION = ".version"  # of any consumer: see cluster/files/version.py
 MIGRATIONS = ".migrations"  # the folder with a handler's
 
 

@@ -191,6 +191,22 @@ class OffsetsSeen:
 
 
 @dataclass(frozen=True)
+class Control:
+    """What `standfastctl consumer` has decided for a consumer. It is paused if `paused_by` names
+    somebody. The `rejected` versions were rolled back, the last of them to the version `back_to`.
+    Times are Unix seconds, and only for display.
+    """
+
+    paused_by: str = ""
+    paused_at: float = 0
+    rejected: tuple[str, ...] = ()
+    back_to: str = ""
+    rolled_back_by: str = ""
+    rolled_back_at: float = 0
+    complaint: str = ""
+
+
+@dataclass(frozen=True)
 class OverridesSeen:
     """A broker's own dynamic settings: those that it was given while it ran."""
 
@@ -217,7 +233,8 @@ class SetSeen:
 
     `staged`, `current` and `good` are what its three links name. `started` is the set that its
     process started with. `running` is that too, or the set that a roll applied to it since.
-    `files` maps a fingerprint to that set's files by name.
+    `files` maps a fingerprint to that set's files by name. `previous` is a consumer's last good
+    set of another version.
     """
 
     staged: str | None = None
@@ -226,6 +243,7 @@ class SetSeen:
     running: str | None = None
     started: str | None = None
     files: Mapping[str, Mapping[str, FileSeen]] = field(default_factory=dict)
+    previous: str | None = None
 
     @property
     def installed(self) -> bool:
@@ -431,6 +449,16 @@ class Snapshot:
     beside: Mapping[str, VoterSeen] = field(default_factory=dict)  # the voters of Cluster.beside
     stalled: frozenset[tuple[str, Position]] = frozenset()
     offsets: OffsetsSeen = OffsetsSeen(complaint=NOT_ASKED)
+    controls: Mapping[str, Control] = field(default_factory=dict)  # by consumer
+
+    @property
+    def paused(self) -> frozenset[str]:
+        """The consumers that are known to be paused."""
+        return frozenset(name for name, control in self.controls.items() if control.paused_by)
+
+    def control(self, consumer: str) -> Control:
+        """Whether a consumer is paused or rolled back."""
+        return self.controls.get(consumer, Control())
 
     def voters_of(self, cluster: Cluster, service: str) -> Mapping[str, VoterSeen]:
         """What the voters of one of `cluster.quorums` said."""

@@ -18,6 +18,7 @@ unhealthy: nothing passes for healthy because it could not be read.
                                  "behind": [{the fields of a Position}]}},
      "ends":      {"ends": {"trades": {"0": 9}}},
      "offsets":   {"commits": {"billing": [["trades", 0, 7, "metadata"]]}, "lag": {"billing": 2}},
+     "controls":  {"collector": {the fields of a Control}},
      "overrides": {"kafka1": {"settings": {"num.io.threads": "16"}}},
      "by": ""}
 
@@ -44,6 +45,7 @@ from pydantic import TypeAdapter, ValidationError
 from standfastctl.cluster.observed.seen import (
     NOT_ASKED,
     BrokerSeen,
+    Control,
     GroupSeen,
     LastStand,
     MachineSeen,
@@ -95,6 +97,7 @@ def snapshot(answers: Answer) -> Snapshot:
         ends=ends(answers.get("ends", {})),
         overrides={n: overrides(a) for n, a in answers.get("overrides", {}).items()},
         offsets=offsets(answers.get("offsets", {"complaint": NOT_ASKED})),
+        controls={n: control(a) for n, a in answers.get("controls", {}).items()},
         by=str(answers.get("by", "")),
         beside={n: voter(a) for n, a in answers.get("beside", {}).items()},
     )
@@ -255,6 +258,16 @@ def offsets(answer: Answer) -> OffsetsSeen:
         }, lag=dict(a.get("lag", {})))  # fmt: skip
 
     return _read(parse, answer, lambda why: OffsetsSeen(complaint=why))
+
+
+def control(answer: Answer) -> Control:
+    """A consumer's note."""
+    return _read(_controls().validate_python, answer, lambda why: Control(complaint=why))
+
+
+@cache
+def _controls() -> TypeAdapter[Control]:
+    return TypeAdapter(Control)
 
 
 def overrides(answer: Answer) -> OverridesSeen:

@@ -25,8 +25,9 @@ from standfastctl.cluster.plan.deployed import LIST, Topics, removed
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.mends import Mend, Sets, mends
 from standfastctl.cluster.plan.refused import Refusal, refusals
-from standfastctl.cluster.plan.steps import Change, Step, as_staged, sentence, steps
+from standfastctl.cluster.plan.steps import Change, Step, after, as_staged, sentence, steps
 from standfastctl.cluster.renewal.membership import mismatches, revoking_nobody
+from standfastctl.cluster.roll import holds
 from standfastctl.cluster.roll.due import compared, not_staged
 from standfastctl.cluster.roll.without import held_back
 from standfastctl.cluster.settings import values as settings
@@ -140,6 +141,7 @@ def plan(
                 if r.allow in allowed
             ),
             *surplus,
+            *holds.notes(seen.controls, {n: after(m, sets[n]) for n, m in seen.machines.items()}),
             *rights.still_admitted(cluster, seen.machines),
             *untested.notes(sets, seen.registry),
             *left_alone.notes(cluster, seen, stopped),

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Mapping
 
 from standfastctl.cluster.files.layout import ROLLS, RUN, SETS
+from standfastctl.cluster.inventory.program_files import VERSION
 from standfastctl.cluster.system.shell import sh
 
 # A plain `sync` would also flush the broker's disk, and acknowledgements would wait behind it.
@@ -56,8 +57,14 @@ def applied_lines(output: str) -> list[str]:
 
 
 def good(service: str, fingerprint: str) -> str:
-    """Mark a set as good: the service was healthy with it, and a failed step returns to it."""
-    return sh(link(service, fingerprint, "good"), SYNC)
+    """Mark a set as good: the service was healthy with it, and a failed step returns to it. If
+    it has another version than a consumer's good set so far, that one becomes `previous`.
+    """
+    folder = f"{SETS}/{service}"
+    old, new = (f'"$(head -n 1 {folder}/{one}/{VERSION})"' for one in ("good", fingerprint))
+    keep = link(service, f'"$(readlink {folder}/good)"', "previous")
+    previous = f"if [ -f {folder}/good/{VERSION} ] && [ {old} != {new} ]; then {keep}; fi"
+    return sh(previous, link(service, fingerprint, "good"), SYNC)
 
 
 def note(entry: Mapping[str, object], sentence: str) -> str:

@@ -11,10 +11,11 @@ from standfastctl.cluster.files import difference
 from standfastctl.cluster.files.changes import changes, digest_changes
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health.servers import leading
+from standfastctl.cluster.inventory.program_files import VERSION
 from standfastctl.cluster.migration import mute
 from standfastctl.cluster.model import Cluster, Witness
 from standfastctl.cluster.observed.seen import MachineSeen, SetSeen, Snapshot, texts
-from standfastctl.cluster.roll import removed
+from standfastctl.cluster.roll import holds, removed
 
 Kind = Literal["restart", "apply", "confirm", "stop", "reboot", "install"]
 MACHINE, PACKAGES = "machine", "packages"  # the `service` of a step for a whole machine
@@ -99,6 +100,8 @@ def _due(host: str, wanted: FileSet, machine: MachineSeen, seen: Snapshot) -> Du
     # A deploy, not a roll, brings up a service that was never healthy.
     if here.staged is None or here.good is None:
         return None
+    if holds.version(here, here.staged) in seen.control(wanted.service).rejected:
+        return None
     down = machine.is_down(unit)
     runs = (None if down else here.running) or here.current
     old, new = texts(here, runs), texts(here, here.staged)
@@ -157,7 +160,10 @@ def compared(
     """Return two sets' texts that may be shown, and what changed in their other files. That of a
     file that is gone is not shown: it may have held a password, which is a secret now.
     """
-    before, now = (here.files.get(fingerprint or "", {}) for fingerprint in (old, new))
+    before, now = (  # VERSION only follows from the others
+        {name: file for name, file in here.files.get(one or "", {}).items() if name != VERSION}
+        for one in (old, new)
+    )
     readable = [{n: f.text for n, f in of.items() if f.text is not None} for of in (before, now)]
     shown = readable[1].keys() - (before.keys() - readable[0].keys()) - wanted.secrets
     first, second = ({n: text for n, text in of.items() if n in shown} for of in readable)

@@ -44,6 +44,9 @@ def before(cluster: Cluster, seen: Snapshot, step: Due) -> list[Finding]:
         )
     if step.service in AIDES:
         return found
+    if why := seen.control(step.service).complaint:
+        what = "Kafka's note on whether it was rolled back"
+        found.append(Finding(step.service, what, why, "standfastctl status"))
     found += disks(cluster, seen, [step.host] if step.down else cluster.present)
     if step.down:
         # A stopped service cannot get worse, and the other services may be waiting for it.

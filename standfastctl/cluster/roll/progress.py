@@ -16,11 +16,13 @@ from standfastctl.cluster.words import listed
 @dataclass
 class History:
     """What a roll remembers. `stuck` has (consumer, topic, partition) of all that was stuck before
-    its first step, and `done` (host, service) of its finished steps.
+    its first step, and `done` (host, service) of its finished steps. The `paused` consumers make no
+    progress.
     """
 
     stuck: frozenset[tuple[str, str, int]] = frozenset()
     done: set[tuple[str, str]] = field(default_factory=set)
+    paused: frozenset[str] = frozenset()
 
     def excuses(self, cluster: Cluster, step: Due, consumer: str, at: Position) -> bool:
         """Whether a partition may be stuck without failing the step."""
@@ -41,6 +43,8 @@ def progress(
     """
     found = []
     for name in [step.service] if step.service in cluster.consumers else cluster.consumers:
+        if name in history.paused:
+            continue
         now, where = seen.group(name), f"standfastctl logs {name}"
         if now.complaint:
             found.append(Finding(name, "its group's committed offsets", now.complaint, where))

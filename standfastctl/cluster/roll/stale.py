@@ -1,7 +1,7 @@
 """Find the sets and archives that a machine no longer needs.
 
-Each service keeps its running, staged, current and good sets, and the newest of its other sets. An
-archive stays as long as a kept set names it.
+Each service keeps its running, staged, current and good sets, and the newest of its other sets; a
+consumer also its previous one. An archive stays as long as a kept set names it.
 """
 
 from __future__ import annotations

@@ -56,6 +56,10 @@ def _all(cluster: Cluster) -> Iterator[Grant]:
     for name, consumer in cluster.consumers.items():
         yield _may(cluster, name, "group", name, "read")
         yield from _topics(cluster, name, consumer.topics, READS)
+        # Whether it is paused: a commit in the canary's topic, which it may read and not change.
+        yield _may(cluster, name, "group", f"{name}+control", "describe")
+        if isinstance(consumer, Script):
+            yield _may(cluster, name, "topic", cluster.canary.name, "describe")
         if isinstance(consumer, Collector):
             own_groups = f"{name}@*" if cluster.in_parts(name) else f"{name}+audit"
             yield _may(cluster, name, "group", own_groups, "read")

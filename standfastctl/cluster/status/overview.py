@@ -13,7 +13,7 @@ from typing import Any
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.health.machines import nearly_full
 from standfastctl.cluster.model import Cluster, Host, Node, Script
-from standfastctl.cluster.observed.seen import MachineSeen, Snapshot
+from standfastctl.cluster.observed.seen import Control, MachineSeen, Snapshot
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.settings import disk
 from standfastctl.cluster.settings.values import demand
@@ -121,6 +121,7 @@ class Overview:
     offsite: offsite_copy.OffsiteView | None = None
     retention: RetentionView | None = None
     applications: Mapping[str, int | None] = field(default_factory=dict)  # their groups' lag
+    controls: Mapping[str, Control] = field(default_factory=dict)
 
 
 def overview(
@@ -135,6 +136,7 @@ def overview(
         offsite_copy.view(cluster, seen),
         retention_view(cluster, seen),
         seen.offsets.lag,
+        seen.controls,
     )
 
 

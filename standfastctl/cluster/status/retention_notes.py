@@ -26,7 +26,9 @@ def notes(cluster: Cluster, seen: Snapshot) -> list[Cause]:
             f"{hold.holder} keeps {hold.records:,} records of {hold.topics} "
             f"({show_size(hold.bytes)}) beyond their retention, for {hold.seconds / 60:,.0f} min "
             f"now: it {hold.why}{days}",
-            _step(cluster, hold),
+            f"standfastctl consumer resume {hold.holder}"
+            if hold.holder in seen.paused
+            else _step(cluster, hold),
             "full",
         )
         for hold in report.holds

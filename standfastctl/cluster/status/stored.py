@@ -13,7 +13,7 @@ from math import ceil
 from standfast.common.formats import few
 from standfastctl.cluster.model import Cluster, Handler
 from standfastctl.cluster.observed.seen import GroupSeen, Position, Snapshot
-from standfastctl.cluster.status import files, proven, untried
+from standfastctl.cluster.status import files, holds, proven, untried
 from standfastctl.cluster.status.explain import Cause, Explain, State
 from standfastctl.cluster.status.late import LATE, STUCK
 from standfastctl.cluster.status.overview import Lag, lag, process
@@ -26,7 +26,10 @@ OFTEN, STEADY = 3, 30.0  # a crash loop: this many restarts, the last within the
 
 def consumers(cluster: Cluster, seen: Snapshot, explain: Explain) -> dict[str, list[Cause]]:
     """Return each consumer's causes, by name. A "degraded" cause keeps records unstored."""
-    return {name: _consumer(cluster, seen, explain, name) for name in cluster.consumers}
+    return {
+        name: [*_consumer(cluster, seen, explain, name), *holds.rolled_back(cluster, seen, name)]
+        for name in cluster.consumers
+    }
 
 
 def suspects(cluster: Cluster, seen: Snapshot) -> list[tuple[str, Position]]:
@@ -35,7 +38,7 @@ def suspects(cluster: Cluster, seen: Snapshot) -> list[tuple[str, Position]]:
     own trouble.
     """
     found: list[tuple[str, Position]] = []
-    for name in cluster.consumers:
+    for name in (name for name in cluster.consumers if name not in seen.paused):
         for at in (at for at in lag(cluster, name, seen).late if not at.stuck):
             if machine := seen.machines.get(at.host):
                 runs = process(machine, f"consumer-{name}.service")
@@ -47,6 +50,9 @@ def suspects(cluster: Cluster, seen: Snapshot) -> list[tuple[str, Position]]:
 
 def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> list[Cause]:
     unit, behind = f"consumer-{name}.service", lag(cluster, name, seen)
+    stored = [*_missing(cluster, name, seen), *_dead_letters(cluster, name, behind)]
+    if name in seen.paused:
+        return [*holds.paused(seen, name, _waits(behind)), *stored]
     asked = [n for n in cluster.hosts if n in seen.machines and n not in explain.away]
     down = [n for n in asked if explain.unit(n, name, unit)]
     causes = explain.together(name, down, lambda host: explain.unit(host, name, unit))
@@ -74,7 +80,7 @@ def _consumer(cluster: Cluster, seen: Snapshot, explain: Explain, name: str) -> 
     kept += _incomplete(name, said, [host for host in asked if host not in down])
     if behind.never_committed and name not in cluster.collectors:
         kept.append(_never_committed(name, seen.groups[name]))
-    return [*found, *kept, *_missing(cluster, name, seen), *_dead_letters(cluster, name, behind)]
+    return [*found, *kept, *stored]
 
 
 def _moving(seen: Snapshot, name: str) -> bool:
@@ -118,7 +124,7 @@ def _version(cluster: Cluster, seen: Snapshot, name: str, host: str) -> tuple[st
     handler = isinstance(cluster.consumers[name], Handler)
     if not (handler and peers) or any(untried.has_handled(peer, name) for peer in peers):
         return "", "fix the cause"
-    back = "deploy and roll a corrected version or the previous one"
+    back = f"standfastctl consumer rollback {name}, or deploy and roll a corrected version"
     whole = cluster.hosts.keys() <= seen.machines.keys()
     if whole and all(untried.is_first_process(peer, name, seen.at) for peer in peers):
         return ", on a version that has never handled a record", back

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 SETS, ARCHIVES, RUN = Path("/etc/standfast"), Path("/opt/standfast"), Path("/run/standfast")
-LINKS = ("staged", "current", "good")
+LINKS = ("staged", "current", "good", "previous")
 LONGEST = 2**20  # bytes; a larger file is a user's own, and names no archive
 FINGERPRINT = re.compile(r"[0-9a-f]{16}")
 

@@ -23,7 +23,7 @@ from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.plan import last_stand
 from standfastctl.cluster.plan.metadata_version import pending
-from standfastctl.cluster.roll import gates
+from standfastctl.cluster.roll import gates, holds
 from standfastctl.cluster.roll.due import Due, due, following, not_staged
 from standfastctl.cluster.roll.without import held_back, waits
 from standfastctl.cluster.status.explain import open_ports, serves, unreached
@@ -139,6 +139,8 @@ class Roll:
         for name, why in _holes(seen).items():
             self.view.say(f"{name}: {why}", "yellow")
         self.refuse(seen)
+        for sentence in holds.notes(seen.controls, seen.machines):
+            self.view.say(sentence, "yellow")
         if not (steps := self.order(seen)):
             self.require_whole(seen)
             self.view.console.print(f"nothing to {self.task}: {self.over}", soft_wrap=True)
@@ -238,7 +240,9 @@ class Roll:
 
     def look(self) -> Snapshot:
         """Take a snapshot of every server and machine, and keep it in `last`."""
-        self.last = snapshot(ask.everything(self.cluster, self.sets, (*SERVERS, "overrides")))
+        parts = (*SERVERS, "overrides", "controls")
+        self.last = snapshot(ask.everything(self.cluster, self.sets, parts))
+        self.stepper.history.paused = self.last.paused
         return self.last
 
     def refuse(self, seen: Snapshot) -> None:

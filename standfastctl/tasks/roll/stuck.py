@@ -17,7 +17,7 @@ def note_stuck(stepper: Stepper, steps: Iterable[Due]) -> bool:
     cluster = stepper.cluster
     if all(step.service in (*AIDES, *cluster.quorums) for step in steps):
         return False  # their gates do not judge consumers
-    seen = groups(cluster).groups.items()
+    seen = [one for one in groups(cluster).groups.items() if one[0] not in stepper.history.paused]
     behind = [(name, at) for name, of in seen if judged(cluster, name, of) for at in of.behind]
     found = stalled(cluster, behind)
     stepper.history.stuck = frozenset((name, at.topic, at.partition) for name, at in found)

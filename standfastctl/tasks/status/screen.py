@@ -18,6 +18,7 @@ from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.health import relay
 from standfastctl.cluster.model import AIDES, WITNESSED, Cluster
 from standfastctl.cluster.roll.due import Due
+from standfastctl.cluster.roll.holds import ON_HOLD
 from standfastctl.cluster.settings.values import demand
 from standfastctl.cluster.sizes import show_size
 from standfastctl.cluster.status.overview import WRITTEN, HostView, Lag, Overview, Process
@@ -191,6 +192,8 @@ def process(found: Process) -> Text:
     """Format a process as a cell: its uptime, its restarts, and whether it is stale."""
     if found.uptime is None:
         return Text(found.state or "none", BAD)
+    if found.said.startswith(ON_HOLD):
+        return Text(ON_HOLD, DOUBT)
     often = f" ({found.restarts})" if found.restarts else ""
     return Text(
         f"{span(found.uptime)}{often}{' stale' if found.stale else ''}",

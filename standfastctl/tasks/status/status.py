@@ -21,6 +21,8 @@ With --json one object (with --watch one a line, every time):
     offsite     {seconds, by, said}: the off-site copy's age and shipper; null without a copy
     retention   {host, at, holds: [{holder, why, topics, records, bytes, seconds}], disk_days,
                  trouble}: who keeps records beyond their retention; null before the first report
+    controls    {consumer: {paused_by, paused_at, rejected, back_to, rolled_back_by, rolled_back_at,
+                            complaint}}: its pause, and its rolled-back versions
     applications {group: its unread records}
     last_roll   {roll, at, by, event, sentence, over}
     due         [{host, service, kind, why}]: what a roll has to do; null where nobody knows

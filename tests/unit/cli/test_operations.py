@@ -29,6 +29,10 @@ topics page test-alarm scrape-config support certs backup"""
 LINES = [
     "roll --only kafka1 --wait 900 --without app1",
     "move-consumer archive --skip trades/5:6787",
+    "consumer pause archive --without kafka3",
+    "consumer resume archive",
+    "consumer rollback archive --to 0123abcd --wait 900",
+    "consumer rollback archive --undo",
     "release old --topic trades",
     "delete-topic old --discard --wait 900",
     "reboot all --without app1",

@@ -12,6 +12,7 @@ from standfast.collector.collect.collector import Collector
 from standfast.collector.collect.config import Config, load
 from standfast.collector.collect.handling import HandlingCollector
 from standfast.collector.collect.loading import load_handler
+from standfast.common.program.hold import Hold
 from standfast.errors import UserError
 from standfast.supervision import Starts, Stop, Watchdog, say
 
@@ -29,8 +30,11 @@ def run(args: argparse.Namespace) -> int:
     config = load(args.config)
     if not config.state.is_dir():
         raise UserError(str(config.state), "is not a directory; the state is kept there")
-    handler = load_handler(config)
+    hold = Hold(config.name, config.bootstrap, args.config.parent)
+    handler = load_handler(config)  # also on hold, so that a roll sees whether it loads
+    hold.wait()
     stop, watchdog = Stop().install(), Watchdog()
+    hold.watch(stop)
     starts = Starts(config.state / "starts.json")
     crashes = starts.begin()
     session = int(config.consumer.get("session.timeout.ms", "45000")) / 1000

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from standfast.common.program import environment
+from standfast.common.program.hold import Hold
 from standfast.errors import Failure
 
 if TYPE_CHECKING:
@@ -17,11 +18,17 @@ if TYPE_CHECKING:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--environment", type=Path, metavar="FILE", help="its variables")
+    parser.add_argument("--hold", action="store_true", help="first wait while it is paused")
     parser.add_argument("command", nargs="+", help="the program and its arguments, after --")
 
 
 def run(args: argparse.Namespace) -> int:
     """Replace this process with the program, which keeps its id. Raises Failure or UserError."""
+    if args.hold:
+        brokers = os.environ["STANDFAST_BOOTSTRAP"].split(",")
+        Hold(os.environ["STANDFAST_NAME"], brokers, Path()).wait()
+        if "WATCHDOG_USEC" not in os.environ:  # the socket was there for the hold alone
+            os.environ.pop("NOTIFY_SOCKET", None)
     if args.environment:
         environment.load(args.environment)
     program = args.command[0]

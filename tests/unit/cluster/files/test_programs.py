@@ -59,11 +59,11 @@ def test_a_script_without_new_keys_gets_what_earlier_releases_gave_it(root):
     put(root, "a/b/rules.txt", b"one\r\ntwo\r\n")
     found = mine(root, "files: [scripts/mine.py, a/b/rules.txt]")
     ours = {"consumer-mine.service", "consumer.properties", "producer.properties"}
-    assert found.digests.keys() == {"mine.py", "rules.txt", *ours}
+    assert found.digests.keys() == {"mine.py", "rules.txt", ".version", *ours}
     assert found.files["rules.txt"] == "one\ntwo\n"
     unit = unitfile.directives(found.files[found.unit])
-    assert unit["ExecStart"] == ["/opt/standfast/bin/python3 mine.py"]
-    assert unit["MemoryMax"] == ["1G"] and "SyslogIdentifier" not in unit
+    assert unit["ExecStart"][0].endswith(" run --hold -- /opt/standfast/bin/python3 mine.py")
+    assert unit["MemoryMax"] == ["1G"]
 
 
 def test_a_folder_arrives_with_its_tree_its_bytes_and_its_modes(root):
@@ -137,7 +137,7 @@ def test_a_shell_script_runs_with_its_variables_byte_for_byte(root, stored, valu
     here = staged(wanted, root / "etc")
     (root / "etc/mine/current").symlink_to("staged")
     unit = unitfile.directives(wanted.files[wanted.unit])
-    line = unit["ExecStart"][0].replace("/etc/standfast", str(root / "etc"))
+    line = unit["ExecStart"][0].replace("/etc/standfast", str(root / "etc")).replace("--hold", "")
     done = subprocess.run(
         [sys.executable, "-m", "standfast", *unitfile.words(line)[1:]],
         cwd=root / "etc/mine/current", env=os.environ | {"PYTHONPATH": str(ROOT / "consumers")},

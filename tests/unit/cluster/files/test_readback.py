@@ -34,7 +34,7 @@ def test_a_command_reaches_systemd_word_for_word(tmp_path: Path) -> None:
     words = json.dumps([word for word in WORDS if word and word != "it's"])
     unit = rendered(tmp_path, f"consumers: {{mine: {{command: {words}}}}}")["mine"]
     (line,) = unitfile.directives(unit.files["consumer-mine.service"])["ExecStart"]
-    first, _, rest = line.partition(" ")
+    first, _, rest = line.partition(" -- ")[2].partition(" ")
     assert first == "/opt/standfast/bin/python3"
     assert rest == r'"%%Y" "$${HOME}" "$$HOME" "\\d+" "a \"b\" c" ";" "-x=50%%" "é"'
 

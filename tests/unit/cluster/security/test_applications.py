@@ -235,4 +235,4 @@ def test_collectors_that_share_a_sink_see_the_ids_of_each_others_topics(cluster:
     second = replace(first, name="second", topics=("orders",))
     both = replace(cluster, consumers={first.name: first, "second": second})
     seen = {g.name for g in grants(both) if "second" in g.principal and g.operation == "describe"}
-    assert seen == set(first.topics)
+    assert seen == {*first.topics, "second+control"}

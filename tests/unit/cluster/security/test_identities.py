@@ -101,12 +101,15 @@ def test_an_application_may_do_what_its_entry_needs(tmp_path: Path) -> None:
     }
     assert of("mine") == {
         ("group", "mine", "read"),
+        ("group", "mine+control", "describe"),
+        ("topic", "standfast.canary", "describe"),
         ("topic", "trades", "read"),
         ("topic", "trades", "describe_configs"),
     }
     assert of("collector") == {
         ("group", "collector", "read"),
         ("group", "collector+audit", "read"),
+        ("group", "collector+control", "describe"),
         ("group", "collector+dismissed", "read"),
         ("topic", "trades", "read"),
         ("topic", "trades", "describe_configs"),

@@ -1,7 +1,10 @@
 """What `status` says of held records and applications' groups; consent to a shorter retention."""
 
+from dataclasses import replace
+
 import pytest
 
+from standfastctl.cluster.observed.seen import Control
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.plan import consent
 from standfastctl.cluster.status import retention_notes
@@ -35,6 +38,12 @@ def test_a_hold_has_its_holder_its_size_and_a_next_step(holder, why, topics, ste
     assert all(part in note.what for part in (holder, why, "1,200", "5 MB", "120 min", "3.2 days"))
     assert step in note.do
     assert overview(LAB, now).applications == {"billing": 30}
+
+
+def test_a_long_pause_warns_of_the_disk_and_names_the_resume():
+    now = seen(Report((Hold("archive", rule.UNREAD, "trades", 1200, 5 * 10**6, 7200),), 3.25))
+    (note,) = retention_notes.notes(LAB, replace(now, controls={"archive": Control("ops")}))
+    assert "3.2 days" in note.what and note.do == "standfastctl consumer resume archive"
 
 
 def test_a_retention_that_fails_or_does_not_run_is_a_note():

@@ -17,7 +17,7 @@ from standfastd.page import draw, history
 from standfastd.page.serve import Server
 from standfastd.page.sight import Sight
 from standfastd.page.view import DAY, View, utc
-from standfastd.probe import topic_usage
+from standfastd.probe import cluster_figures, topic_usage
 from standfastd.retention.usage import Usage
 from standfastd.timeline.events import event
 from tests.unit import snapshots_base as captured
@@ -63,6 +63,21 @@ def test_what_any_hosts_audit_has_found_counts() -> None:
     assert found["archive"][0] == ("40 missing", "bad")
     assert [viewed(*audit("kafka1", n)).state() for n in (0, 40)] == ["full", "degraded"]
     assert found["collector"][0].tone == "unknown"
+
+
+def test_a_paused_consumer_is_shown_with_its_resume_and_is_no_fault() -> None:
+    answers, healthy = captured.answers("healthy"), sight("healthy")
+    answers["groups"]["archive"]["waiting"] = healthy.at - 3600
+
+    def shown() -> Sight:
+        found = parsed(text(cluster_figures.of_consumers(answers, healthy.at)), host="kafka1")
+        return replace(healthy, samples=[*healthy.samples, *found])
+
+    assert View(CONFIG, shown()).state() == "degraded"
+    answers["controls"] = {"archive": {"paused_by": "ops@desk", "paused_at": 86_400}}
+    assert View(CONFIG, shown()).state() == "full"
+    html = draw.page(CONFIG, shown())
+    assert all(part in html for part in ("ops@desk", "1970-01-02", "consumer resume archive"))
 
 
 def test_an_alarm_comes_with_what_to_do() -> None:

@@ -134,7 +134,7 @@ def test_a_stuck_handler_is_told_if_its_version_has_handled_nothing(other, proce
     cluster = replace(LAB, consumers={**LAB.consumers, "archive": handler})
     (cause,) = status.judged(cluster, SETS, "", snapshot(answers)).verdict.causes
     assert says in cause.what
-    assert ("on a version" in cause.what) == ("the previous one" in cause.do) == bool(says)
+    assert ("on a version" in cause.what) == ("consumer rollback" in cause.do) == bool(says)
 
 
 LATE = (5, 6787, "kafka3", 75)

@@ -20,6 +20,7 @@ KEYS = {
     "at", "causes", "cluster", "due", "groups", "headline", "hosts", "last_roll", "next",
     "not_staged", "offsite", "producers", "state", "unknown", "unrendered", "retention",
     "applications",
+    "controls",
 }  # fmt: skip
 HOST = {
     "address", "broker", "controller", "disk", "hosted", "in_sync", "leads", "processes",

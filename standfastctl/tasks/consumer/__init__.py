@@ -1,0 +1,1 @@
+"""`standfastctl consumer`: pause, resume and roll back a consumer."""
