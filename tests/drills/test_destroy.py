@@ -28,8 +28,10 @@ GENERATED = re.compile(
     r"|/etc/(alternatives|rc.\.d|ssl/|\.java|\.pwd\.lock|\.updated|ld\.so\.cache|apt/apt.conf.d/0)"
     r"|/etc/(passwd|group|g?shadow|sub[ug]id)-?$|/usr/|/var/\.updated"
     r"|/(etc|var/lib)/(postgresql|prometheus|ca-certificates-java|python3|locale|default/locale)"
-    r"|/etc/systemd/system/(.*/)?(postgresql|prometheus|.*timesync)"
+    r"|/etc/systemd/system/((.*/)?(postgresql|prometheus|.*timesync)|[^/]*\.wants$)"
+    r"|/etc/(fonts|inputrc|lighttpd|networks)|/var/lib/python|/home/ops/\.(bash|profile)|/opt$"
 )
+BRIEFLY = ["--wait", "10"]
 ORPHANS = r"find / -xdev \( -nouser -o -nogroup \) -print"
 USERS = "grep -hE '^(kafka|zookeeper|standfast)' /etc/passwd /etc/group"
 UNITS = "systemctl list-units --all --no-legend | grep -E 'kafka|zookeeper|standfast|consumer-'"
@@ -56,6 +58,8 @@ def differences(lab, name):
                 shown, was = f"/{path.relative_to(upper)}", seed / path.relative_to(upper)
                 if shown == "/etc/hosts":
                     found += [shown] * (path.read_text() != was.read_text())
+                elif path.is_char_device():  # an overlay's mark for a deleted file
+                    found += [shown] * (not GENERATED.match(shown))
                 elif "standfast" in shown.removeprefix("/var/log") or not (
                     shown in packaged or os.path.lexists(was) or GENERATED.match(shown)
                 ):
@@ -76,7 +80,7 @@ def test_without_its_data_a_deploy_brings_every_record_back(cluster, figure, tmp
         stream.flows()
         assert stream.stop()
         told = everywhere(cluster, f"cat {STATE}/alert/told 2>/dev/null")
-        with Running(cluster.path, "destroy", "--yes") as running:
+        with Running(cluster.path, "destroy", "--yes", *BRIEFLY) as running:
             running.says("stop the brokers", 2 * LONG)
             running.kill()
             print(running.text)
@@ -94,9 +98,11 @@ def test_without_its_data_a_deploy_brings_every_record_back(cluster, figure, tmp
 
 
 def test_with_its_data_the_machines_are_bare_and_a_new_deploy_passes(cluster, lab, figure):
-    ran(cluster, figure, "destroy", "--data", f"--confirm={cluster.name}")
+    """Other drills leave groups that read no more."""
+    ran(cluster, figure, "destroy", "--data", f"--confirm={cluster.name}", *BRIEFLY, "--discard")
     left = {name: paths for name in cluster.machines if (paths := differences(lab, name))}
     traces = everywhere(cluster, ORPHANS, USERS, UNITS, RULES, "ls -d /run/standfast 2>/dev/null")
+    print(left, traces)
     staged(cluster.path)
     went_well(fab(cluster.path, "verify"))
     assert (left, traces) == ({}, {})
