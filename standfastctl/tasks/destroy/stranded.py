@@ -112,7 +112,7 @@ def _unread(cluster: Cluster) -> Iterator[Stranded]:
     for name, count in unread.items():
         if count != 0:
             what = f"has not read {count:,} records" if count else "may have unread records"
-            yield Stranded(f"{name} {what}", moving=True)
+            yield Stranded(f"the group {name} {what}", moving=True)
 
 
 def _uncopied(cluster: Cluster, age: float) -> Iterator[Stranded]:
