@@ -60,7 +60,7 @@ def test_a_bad_handler_is_rolled_back_under_load_and_nothing_is_skipped(ground, 
     staged(own.path)
     ran(own, "roll --only n")
     sql(own, "INSERT INTO trouble DEFAULT VALUES")
-    wait_until(lambda: "stuck" in str(status(own)[0]["causes"]), LONG, "it to be stuck", 2)
+    wait_until(lambda: "stuck" in str(status(own)[0]["causes"]), 60, "it to be stuck", 2)
 
     figure("a handler's rollback", ran(own, "consumer rollback n").seconds, 30)
     for line in ("consumer rollback n", "roll --only n"):

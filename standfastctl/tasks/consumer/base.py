@@ -90,7 +90,7 @@ class ConsumerOperation(Operation):
         def obstacle() -> str:
             seen = self.look(run).machines
             late = [host for host in hosts if host not in seen or not done(seen[host])]
-            return f"it has not on {listed(late)}" if late else ""
+            return f"not on {listed(late)}; see standfastctl logs {self.name}" if late else ""
 
         if hosts:
             waiting.until(obstacle, run.wait, f"{self.name} to {verb}")

@@ -15,8 +15,8 @@ from standfastctl import connect, tasks
 from standfastctl.cluster.files.changes import digest_changes
 from standfastctl.cluster.inventory.program_files import MIGRATIONS, SECRETS, VERSION
 from standfastctl.cluster.model import Cluster
-from standfastctl.cluster.observed.seen import Control, SetSeen
-from standfastctl.cluster.roll import commands, holds
+from standfastctl.cluster.observed.seen import Control, MachineSeen, SetSeen
+from standfastctl.cluster.roll import commands, gates, holds
 from standfastctl.cluster.roll.due import Due
 from standfastctl.cluster.roll.rollback import Rollback, rollback
 from standfastctl.cluster.system.shell import sh, tool
@@ -97,13 +97,23 @@ class RollBack(ConsumerOperation):
 
         tasks.all_of(connect.each(going, switch))
         self.hold(run, back.lacking)
+        if not going:
+            return
+        steps = [  # `down`: a fault elsewhere in the cluster must not fail them
+            Due(host, name, self.unit, "restart", one, one, down=True)
+            for host, one in going.items()
+        ]
+
+        def runs(machine: MachineSeen) -> bool:
+            return any(not gates.runs(machine, step) for step in steps)
+
+        self.wait_for(run, list(going), "start", runs)
         with View({}) as view:
             stepper = Stepper(run.cluster, self.sets, run.wait, Journal(run.cluster), view)
             stepper.history.done = {(host, name) for host in going}
             stepper.history.paused = frozenset([name] if control.paused_by else [])
             try:
-                for host, one in going.items():  # `down`: a fault elsewhere must not fail this
-                    stepper.settle(Due(host, name, self.unit, "restart", one, one, down=True))
+                stepper.settle(steps[0])  # it judges the partitions of all hosts that are done
             except Stopped as stop:
                 lines = [f"it is rolled back, but {stop}", *map(str, stop.findings)]
                 raise CommandError("\n  ".join(lines), "standfastctl status") from None

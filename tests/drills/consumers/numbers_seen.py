@@ -9,7 +9,7 @@ BUG = False
 
 @batch
 def handle(records, db):
-    if BUG and db.execute("TABLE trouble").fetchone():
+    if BUG and db.execute("SELECT 1 FROM trouble").fetchone():
         raise ValueError("a bug")
     if BUG and any(record.sequence and record.sequence % 100 == 0 for record in records):
         raise Reject("a bug")

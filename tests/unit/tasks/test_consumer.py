@@ -259,6 +259,12 @@ def test_the_preview_names_the_migrations_that_stay(fake, hosts):
     assert "2.sql" in fake.run(f"consumer rollback {NAME} --dry").out
 
 
+def test_it_fails_if_the_earlier_version_does_not_start_on_one_host(fake, hosts):
+    hosts.give("aaa", "previous").fake.broken = {"aaakafka3"}
+    done = fake.run(BACK)
+    assert (done.code, "kafka3" in done.err) == (1, True)
+
+
 def test_it_fails_if_the_earlier_version_makes_no_progress(fake, hosts):
     hosts.give("aaa", "previous").lag()
     assert (fake.run(BACK).code, hosts.runs()) == (1, ["aaa"] * 3)
