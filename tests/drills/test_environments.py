@@ -86,6 +86,6 @@ def test_a_topic_is_written_once_for_staging_and_production(cluster, run, tmp_pa
         with outside():
             lab.down()
         write(tmp_path, cluster)
-        run("deploy --inventory production")
+        run("deploy --inventory production --allow=surplus:feed")  # its rights on the topic
         run("roll --inventory production")
     run("delete-topic once --yes --inventory production")
