@@ -50,7 +50,8 @@ def own(ground, tmp_path):
         fab(own.path, "consumer", "rollback", "n", "--undo")
         staged(cluster.path)
         ran(cluster, "roll")
-        ran(cluster, "release n")
+        # Kafka declines until the sessions of its static members have ended.
+        wait_until(lambda: not fab(cluster.path, "release", "n").code, 60, "its release", 2)
         sql(cluster, DROP)
 
 
