@@ -458,7 +458,7 @@ def test_the_json_has_the_same_keys_whatever_is_to_be_done() -> None:
     nothing = as_object(cluster, planned())
     assert list(nothing) == [
         "cluster", "exit", "next", "install", "files", "mends", "topics", "migrations",
-        "restarts", "applied",
+        "roles", "restarts", "applied",
         "links", "stops", "refused", "notes", "unasked",
     ]  # fmt: skip
     much = as_object(cluster, planned(kafka=LIVE | RESTART, heap="97M"))
