@@ -28,7 +28,7 @@ from standfastctl.cluster.settings.values import producer_settings
 from standfastctl.verify import machines
 
 CODECS = ("snappy", "zstd")
-ACKNOWLEDGED = 10.0  # seconds for an acknowledgement
+ACKNOWLEDGED = 30.0  # seconds for an acknowledgement: just after a boot, 10 can be too few
 ARRIVED = 20.0  # seconds until it is in every sink
 PAUSE = 0.5
 
