@@ -20,7 +20,7 @@ from standfast.common.protocol.flexible import (
     Values,
 )
 from standfast.common.protocol.responses import by_topic
-from standfastd.on_disk.segments import HEADER, LENGTH_AT
+from standfastd.offsite.batches import batches
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -85,24 +85,34 @@ class Leader:
         asked = requests.list_offsets({place_of(partition): -1}, first=True, stable=False)
         return int(self._one(partition, asked, OFFSETS)["offset"])
 
+    def require_current(self, partition: str) -> None:
+        """Raise Moved while a new leader's high watermark lags behind what was committed. Kafka
+        says so only to who asks for the last offset: a fetch just ends early.
+        """
+        asked = requests.list_offsets({place_of(partition): -1}, first=False, stable=False)
+        self._one(partition, asked, OFFSETS)
+
     def batches(self, partition: str, offset: int, most: int = 1 << 20) -> Iterator[bytes]:
         """Yield the committed batches from the one that holds `offset` on, fetching `most` bytes at
-        a time. Ends at the high watermark of the first response.
+        a time. Ends at the high watermark of the first response. Kafka sends what its disk holds
+        unchecked: a damaged batch raises OSError.
         """
         until = None
         while until is None or offset < until:
             asked = requests.fetch_partitions({place_of(partition): (-1, offset)}, most)
             found = self._one(partition, asked, FETCHED, OUT_OF_RANGE)
             until = found["high_watermark"] if until is None else until
-            content, at = found["records"] or b"", 0
-            while at + HEADER.size <= len(content):
-                base, length, *_, delta = HEADER.unpack_from(content, at)
-                if (after := at + LENGTH_AT + length) > len(content):
-                    break  # a response may end within a batch
-                yield content[at:after]
-                at, offset = after, base + delta + 1
-            if not at:
+            if not (content := found["records"]):
                 return
+            begin = offset
+            for batch in batches(content, check=True):
+                # No checksum covers a batch's offset and its length.
+                if not offset < batch.end <= found["high_watermark"]:
+                    raise OSError(f"the batch at offset {offset} is corrupt")
+                yield content[batch.at : batch.after]
+                offset = batch.end
+            if offset == begin:  # a response has its first batch whole
+                raise OSError(f"the batch at offset {offset} is corrupt")
 
     def append(self, partition: str, batch: bytes) -> None:
         """Return when every in-sync replica has the batch."""

@@ -39,6 +39,7 @@ def missing(kept: Kept, tail: Tail, leader: Leader, before: Missing | None) -> M
     """Compare a tail with the log, or go on from the result `before`: retention may since have
     taken what that had found. Raises OSError and Damaged.
     """
+    leader.require_current(tail.partition)
     start = leader.start(tail.partition)
     known = before or _unmatched(kept, tail, leader, start)
     try:

@@ -58,6 +58,19 @@ standfastd/salvage/diverge.py:
       text: if epochs_reused or epoch < 0
       becomes: if epoch < 0
 
+standfastd/salvage/leader.py:
+  tests: [tasks/recovery/test_salvage]
+  without:
+    - why: A record that is damaged at the leader does not count as missing.
+      text: batches(content, check=True)
+      becomes: batches(content)
+    - why: A damaged offset does not end the search.
+      text: if not offset < batch.end <= found["high_watermark"]
+      becomes: if False
+    - why: A new leader's high watermark does not end the search.
+      text: first=False
+      becomes: first=True
+
 standfastd/on_disk/copies.py:
   tests: [standfastd/gate/test_older]
   without:

@@ -70,6 +70,8 @@ class FolderLeader:
     def start(self, name):
         return int(segments(self.data / name)[0].stem)
 
+    def require_current(self, name): ...
+
     def batches(self, name, offset, most=0):
         return (content for one, content in log(self.data / name) if one.last >= offset)
 

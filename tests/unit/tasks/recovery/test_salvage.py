@@ -8,6 +8,8 @@ from contextlib import redirect_stdout
 
 import pytest
 
+from standfast.common.protocol import requests
+from standfast.common.protocol.requests import Api
 from standfastctl import connect
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.status.verdict import verdict
@@ -235,6 +237,45 @@ def test_what_cannot_be_compared_is_not_settled(it, fault):
         path.write_bytes(path.read_bytes()[:-1])
     assert it.salvage("all")[0] == 1
     assert (kept.folder / store.ALARM).exists()
+
+
+# Bytes of the log's second batch: in its offset, its length and its record's value.
+@pytest.mark.parametrize("fault", [6, 9, 72, "new leader"])
+def test_nothing_is_resent_because_the_leader_hides_what_it_has(it, monkeypatch, fault):
+    records = (b"b", b"k", 1), (b"c", b"k", 2)
+    it.keep("kafka2", *records, acknowledged=False)
+    write(it.log, 0, 3, *records)
+    sent, served = [], [bytearray(content) for _, content in log(it.log)]
+
+    def answer(request, _layout):
+        found = {"error": 0, "offset": 0, "high_watermark": len(served)}
+        if request.key == Api.FETCH:
+            found["records"] = b"".join(served[asked_from[-1] :])
+        elif request.key == Api.PRODUCE:
+            sent.append(request)
+        elif len(served) < 3 and request == requests.list_offsets(
+            {("trades", 0): -1}, False, False
+        ):
+            found["error"] = 78
+        return {"topics": [{"partitions": [found]}]}
+
+    def fetch(partitions, most):
+        asked_from.append(partitions["trades", 0][1])
+        return fetch_partitions(partitions, most)
+
+    leader, asked_from, fetch_partitions = Leader("a:1", 1), [], requests.fetch_partitions
+    leader._ask = answer
+    monkeypatch.setattr(requests, "fetch_partitions", fetch)
+    monkeypatch.setattr(settle, "Leader", lambda *_: leader)
+    if fault == "new leader":
+        del served[1:]
+    else:
+        served[1][fault] ^= 0x10
+    it.probe()
+    home = it.folder / "kafka2" / store.FOLDER
+    assert (sent, len(store.open_folders(home))) == ([], 1)
+    served[:] = [content for _, content in log(it.log)]
+    assert (it.probe(), sent, store.open_folders(home)) == ([], [], [])
 
 
 @pytest.mark.parametrize("asked", [("trades",), ("all,trades/0",), ("trades/7",), ("all", True)])
