@@ -9,13 +9,15 @@ from standfastctl import tasks
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.system.shell import sh
+from standfastd.on_disk.metadata_log import FOLDER
 
 FOREIGN = "the copy of another cluster"
 OWN_URL = "give this cluster a folder or prefix of its own in offsite.url"
-# Prints the highest leader epoch, and the cluster's id if there is one.
+# Prints the highest leader epoch of a partition, and the cluster's id if there is one. KRaft's
+# metadata log has epochs of its own, which a restore raises far beyond these.
 IDENTIFY = sh(
-    f"{{ echo 0; tail -qn1 {DATA}/*/leader-epoch-checkpoint 2>/dev/null; }} | cut -d' ' -f1 "
-    "| sort -n | tail -n1",
+    f"{{ echo 0; find {DATA}/ -maxdepth 2 -name leader-epoch-checkpoint ! -path '*/{FOLDER}/*' "
+    "-exec tail -qn1 {} + 2>/dev/null; } | cut -d' ' -f1 | sort -n | tail -n1",
     f"{{ sed -n 's/^cluster.id=//p' {DATA}/meta.properties 2>/dev/null || true; }}",
 )
 

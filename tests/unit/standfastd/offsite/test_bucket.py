@@ -199,6 +199,8 @@ def test_preflight_refuses_another_clusters_copy(s3, findings, tmp_path):
     assert not findings()
     (tmp_path / "trades-0").mkdir()
     (tmp_path / "trades-0/leader-epoch-checkpoint").write_text("0\n2\n3 0\n1000000 9\n")
+    (tmp_path / "__cluster_metadata-0").mkdir()
+    (tmp_path / "__cluster_metadata-0/leader-epoch-checkpoint").write_text("0\n1\n99159708 0\n")
     assert owner.of_hosts(lab(), ["kafka1"]) == (world.cluster, 1)  # restored from that copy
 
 
