@@ -15,6 +15,7 @@ from functools import partial
 from rich.console import Console
 
 from standfast.common.servers import questions
+from standfast.supervision import turns
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.recovery.ensemble import Sight, Widen, following, record_of, rejoin
@@ -24,6 +25,7 @@ from standfastctl.tasks.recovery import ensemble
 from standfastctl.tasks.runner import Plan, Question, Run, Step
 
 IN_SYNC = 600.0  # seconds for a broker to have fetched what it missed
+DOUBT = 15.0  # seconds for a busy voter to answer, before its silence counts as an interruption
 
 
 @dataclass
@@ -68,7 +70,11 @@ def _decided(
     """Return how `host` rejoins, and the closer look that says so. Raises RefusedError."""
     if record := record_of(seen):
         asked = seen[host].logged
-        seen = ensemble.look(cluster, after=record.zxid, at=asked)
+        inside = [n for n, v in cluster.voters.items() if v.voter_id in record.voters and n != host]
+        for _ in turns(DOUBT, 1):
+            seen = ensemble.look(cluster, after=record.zxid, at=asked)
+            if all(seen[name].members or seen[name].complaint for name in inside):
+                break
         if asked < 0 <= seen[host].logged:  # it was empty, and has begun to follow since
             seen = ensemble.look(cluster, after=record.zxid, at=seen[host].logged)
     plan = rejoin(cluster, host, seen, discard)

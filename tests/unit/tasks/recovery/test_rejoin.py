@@ -75,3 +75,11 @@ def test_changes_that_only_it_holds_go_by_a_confirmed_discard(options, typed, co
     ahead = there(zxid=ZXID + 1, logged=ZXID + 1, at=7, changes=("create /a",))
     steps = voters(fake, inside(2, kafka1=ahead))
     assert (fake.run(f"rejoin kafka1 {options}", *typed).code, bool(steps)) == (code, not code)
+
+
+def test_a_voter_that_is_silent_for_a_moment_is_no_interrupted_rejoin(fake):
+    seen = inside(2, 3, kafka1=there())
+    busy = [seen | {"kafka3": replace(seen["kafka3"], mode="", members=frozenset())}] * 3
+    voters(fake)
+    fake.patch(ensemble, "look", lambda *_, **__: busy.pop() if busy else seen)
+    assert fake.run("rejoin kafka1").code == 0
