@@ -55,15 +55,23 @@ class Flight:
     misplaced: dict[int, str] = field(default_factory=dict)  # not its preferred leader: id to host
 
 
+def taken(flight: Flight, broker: int) -> list[Finding]:
+    """`broker` has acknowledged its canaries."""
+    if broker not in flight.unsent:
+        return []
+    what = f"canary {flight.token}, partition {flight.partitions[broker]}"
+    where = f"journalctl -u kafka.service on the host of broker {broker}"
+    if host := flight.misplaced.get(broker):
+        where = f"standfastctl add {host}, which moves the partition to it"
+    return [Finding(what, f"acknowledged by broker {broker}", flight.unsent[broker], where)]
+
+
 def landed(flight: Flight, consumer: str, broker: int) -> list[Finding]:
     """The canaries that went through `broker` are in the consumer's sink, each once."""
+    if unsent := taken(flight, broker):
+        return unsent
     partition = flight.partitions[broker]
     what = f"canary {flight.token}, partition {partition}"
-    if broker in flight.unsent:
-        where = f"journalctl -u kafka.service on the host of broker {broker}"
-        if host := flight.misplaced.get(broker):
-            where = f"standfastctl add {host}, which moves the partition to it"
-        return [Finding(what, f"acknowledged by broker {broker}", flight.unsent[broker], where)]
     here = [a for a in flight.arrivals.get(consumer, set()) if a.partition == partition]
     if len(here) == len(CODECS) and all(a.broker == broker for a in here):
         return []

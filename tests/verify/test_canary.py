@@ -5,9 +5,14 @@ from __future__ import annotations
 import pytest
 
 from standfastctl import connect
-from standfastctl.verify.canary import landed
+from standfastctl.verify.canary import landed, taken
 from standfastctl.verify.looks import Looks
 from standfastctl.verify.outcome import hold
+
+
+def test_each_broker_acknowledges_a_record(looks: Looks, broker: str) -> None:
+    """acknowledged"""
+    hold(taken(looks.canary(), connect.cluster().hosts[broker].broker_id))
 
 
 def test_a_record_through_each_broker_arrives_once(
