@@ -18,6 +18,7 @@ from standfastctl.demo.fab import PROGRAM
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import now
 from standfastctl.lab.machine import Lab
+from tests import tiers
 
 FAILURES = connect.ROOT / "build" / "failures"
 BEGAN, FAILED = pytest.StashKey[int](), pytest.StashKey[bool]()
@@ -39,8 +40,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Any:
         if report.failed and FAILED not in item.stash:
             item.stash[FAILED] = True
             keep(cluster, item, str(report.longrepr))
-        if report.when == "teardown" and FAILED in item.stash:
-            heal(cluster)
+        if report.when == "teardown" and FAILED in item.stash and not tiers.need(item).spoils:
+            heal(cluster)  # a spoilt lab is replaced
     return report
 
 
