@@ -125,7 +125,8 @@ def _refuse() -> None:
         raise DeployError(
             f"refused, and no host was changed:{lines}\n  standfastctl plan shows all of it"
         )
-    consent.require(cluster(), sets, machines, asked.result())
+    if whole or not cluster().adopting:  # the old brokers' defaults still rule the topics
+        consent.require(cluster(), sets, machines, asked.result())
 
 
 def _features(sets: metadata_version.Sets, machines: dict[str, MachineSeen]) -> Mapping[str, int]:

@@ -49,6 +49,7 @@ RECORDS = (
     option("--ssh-config FILE", "an SSH client configuration to use instead of ~/.ssh/config"),
     option("--metadata METADATA", "zookeeper, with Kafka 3.9 (default), or kraft, with Kafka 4"),
     option("--environment NAME", "the inventory's name (default: production)"),
+    flag("--adopt", "draft the inventory from the Kafka that runs on these hosts"),
     needs_inventory=False,
 )
 def init(folder: str, **given: Any) -> int:
@@ -60,10 +61,32 @@ def init(folder: str, **given: Any) -> int:
 
     In an existing project, `--environment staging --hosts …` writes only `inventory/staging.yml`,
     which extends what is there.
+
+    With `--adopt` it looks at the hosts over SSH, and changes nothing there. It reports how their
+    cluster can lose records, and which of its settings `standfastctl adopt` would not keep.
     """
     from standfastctl import init
 
     return init.main(Path(folder), **given)
+
+
+@operation(
+    Group.SET_UP,
+    flag("--back", "go back to the old installation; impossible after --finalize"),
+    flag("--finalize", "give the way back up, then deploy and roll"),
+    RATE,
+    wait(180),
+    flag("--accept-differences", "continue although a topic or a group's position is gone"),
+)
+def adopt(**given: Any) -> Operation:
+    """Take over the Kafka and ZooKeeper that run on the hosts, one host at a time.
+
+    `init --adopt` drafts the inventory. The ids, the offsets and the addresses stay, and the
+    clients keep running. Run it again to resume.
+    """
+    from standfastctl.tasks.adoption.adopt import Adopt
+
+    return Adopt(**given)
 
 
 @command(Group.SET_UP, JSON, exits={0: "it is valid", 2: "it is invalid"})

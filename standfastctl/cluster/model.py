@@ -650,6 +650,7 @@ class Cluster:
     `securing` is the stage of `secure`: `ports.kafka` is then the port of our own clients.
     `migrating` is that of `standfastctl migrate`: `metadata` then names the quorum to ask.
     `deleting` is the topic of `standfastctl delete-topic`: no health check sees it.
+    `adopting` says that `standfastctl adopt` deploys: the old servers are in nobody's way.
     """
 
     path: Path
@@ -686,6 +687,7 @@ class Cluster:
     controller: Controller = field(default_factory=Controller)
     migrating: Migrating | None = None
     deleting: str = ""
+    adopting: bool = False
     offsite: Offsite | None = None
     hooks: Hooks | None = None
     roles: Mapping[str, Role] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""`standfastctl init`: write a new project folder. It sends nothing to any machine."""
+"""`standfastctl init`: write a new project folder. It changes no machine."""
 
 from __future__ import annotations
 
@@ -10,15 +10,18 @@ import socket
 import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import jinja2
+import yaml
 
 from standfastctl.cluster.inventory.check_unsupported import IPV6, IPV6_ADDRESS
 from standfastctl.cluster.inventory.extend import as_text
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.inventory.strict_yaml import read
+from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.problems import InventoryError, shown
 from standfastctl.cluster.reassignment import advice
 from standfastctl.errors import RefusedError, ToolError, UsageError
@@ -46,6 +49,7 @@ def main(
     ssh_config: str,
     metadata: str = "",
     environment: str = "",
+    adopt: bool = False,
 ) -> int:
     """Write the project, or add an `environment` to it; print the next steps, and return 0. Raises
     UsageError on a wrong option. Raises RefusedError if a file is in the way.
@@ -59,6 +63,9 @@ def main(
         raise RefusedError(f"nothing was written: {folder} is a project already", again)
     if inventories(folder) and not hosts:
         raise UsageError("--environment needs --hosts in an existing project")
+    if adopt and (not hosts or witnesses or metadata or inventories(folder)):
+        what = "a new folder and --hosts with all of the cluster's machines, ZooKeeper's too"
+        raise UsageError(f"--adopt takes {what}; neither --witnesses nor --metadata")
     if metadata and metadata not in ARCHIVES:
         raise UsageError(f"--metadata: must be {' or '.join(ARCHIVES)}, is {shown(metadata)}")
     brokers = _machines("--hosts", hosts or PLACEHOLDERS, "kafka")
@@ -104,12 +111,21 @@ def main(
         copies[f"app/{name}"] = Path(__file__).with_name(f"{name}.j2").read_text("utf-8")
     copies |= {f"roles/iostat/{name}": text for name, text in example_role().items()}
     files = {inventory: text, **copies, ".gitignore": IGNORED}
-    _validate(files, inventory)
+    base = _validate(files, inventory)
+    if adopt:
+        from standfastctl.init import running
+
+        base = replace(base, ssh=replace(base.ssh, config=config))
+        files[inventory] = running.inventory(base, yaml.safe_load(text))
+        files = {name: files[name] for name in (inventory, *COPIED[:2], ".gitignore")}
     _write(folder, files)
     print(f"Created in {folder}:", *files, sep="\n  ")
     for line in advice.of_size(metadata, len(brokers), "init again with --metadata kraft"):
         print(line)
     steps = [] if folder.resolve() == Path.cwd() else [f"cd {shlex.quote(str(folder))}"]
+    if adopt:
+        print("Next:", *steps, "standfastctl adopt", sep="\n  ")
+        return 0
     if not hosts:
         steps.append(f"# edit {inventory}: the hosts' addresses, and firewall.controllers")
     elif None in sources or any({"proxyjump", "proxycommand"} & one.keys() for one in options):
@@ -203,12 +219,12 @@ def _flow(entry: dict[str, Any]) -> str:
     return as_text(entry).strip()
 
 
-def _validate(files: Mapping[str, str], inventory: str) -> None:
-    """Raise UsageError unless the inventory passes the checks of every other command."""
+def _validate(files: Mapping[str, str], inventory: str) -> Cluster:
+    """Return the cluster. Raises UsageError unless it passes the checks of every other command."""
     with tempfile.TemporaryDirectory() as trial:
         _write(Path(trial), files)
         try:
-            load(Path(trial, inventory), Path(trial))
+            return load(Path(trial, inventory), Path(trial))
         except InventoryError as error:
             raise UsageError(
                 "\n".join([*map(str, error.problems), "nothing was written"])

@@ -33,6 +33,8 @@ LAST_STAND = "/run/standfast/guardian/last-stand.json"
 ENSEMBLE = "/etc/standfast/ensemble/record.json"
 IDENTITIES = SETS / "identity"
 REPLACEMENT = "/var/lib/standfast/replacement.json"
+ADOPTION = Path("/var/lib/standfast/adoption.d/stage")
+ADVISED = 30 * 86400  # seconds after an adoption in which `status` leads on
 ZOOKEEPER = Path("/var/lib/zookeeper")
 CONTROLLER = Path("/var/lib/kafka-controller")
 CONTROLLER_IDS = 1000  # a controller's node id is its voter's number above this
@@ -396,6 +398,11 @@ def has_records(path: Path) -> bool:
         return False
 
 
+def adoption() -> str:
+    stage = text(ADOPTION).strip()
+    return "" if stage == "final" and time.time() - ADOPTION.stat().st_mtime > ADVISED else stage
+
+
 def look(asked: Mapping[str, Any]) -> dict[str, Any]:
     """Return everything that is asked. Raises OSError, ValueError."""
     shown = units(asked["units"], asked["properties"])
@@ -427,6 +434,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "meta_properties": pairs(text("/var/lib/kafka/data/meta.properties")),
         **voter(asked["sets"]),
         "replacing": Path(REPLACEMENT).exists(),
+        "adoption": adoption(),
         "synchronised": synchronised(),
         "can_synchronise": not container or container == "none",
         "monotonic": time.monotonic(),

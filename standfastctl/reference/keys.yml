@@ -16,7 +16,7 @@ Inventory:
   ports: TCP ports, the same on every machine.
   topics: The topics, by name. A deploy creates them, and never shrinks or deletes one.
   sinks: The databases that collectors write to, by name.
-  consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script.
+  consumers: The supervised consumers on every host, by name, which is also their consumer group. An entry with `command` is a script. `{}` is none.
   feed: The producer of `standfast feed`, which collectors also use for dead letters.
   security: Turns on mutual TLS and ACLs. KRaft requires it. With ZooKeeper and outside a lab, a new cluster without it needs an entry under `accept_risk`.
   applications: Your clients on other machines, by name. Needs `security`.

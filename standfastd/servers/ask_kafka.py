@@ -147,7 +147,7 @@ def groups(
     that it is assigned to. Only if there are any is the group asked for its "members", a count.
     """
     topics_read = sorted({topic for names in readers.values() for topic in names})
-    tails = _ends(topics_read, bootstrap, until)
+    tails = end_offsets(topics_read, bootstrap, until)
     if "complaint" in tails:
         return {"groups": dict.fromkeys(readers, tails), "ends": tails}
 
@@ -175,7 +175,7 @@ def offsets(consumers: Collection[str], bootstrap: Sequence[str], until: Until =
         return complaint(error)
     others = [n for n in found if not is_bookkeeping(n) and n.partition("@")[0] not in consumers]
     read = sorted({topic for name in others for topic, _ in found[name]})
-    ends = _ends(read, bootstrap, until).get("ends", {}) if read else {}
+    ends = end_offsets(read, bootstrap, until).get("ends", {}) if read else {}
     lag: dict[str, int | None] = dict.fromkeys(sorted(others))
     for name in others:
         with suppress(KeyError):  # a partition has no leader
@@ -219,7 +219,8 @@ def committed_offsets(
     return {(one.topic, one.partition): one.offset for one in found if one.offset >= 0}
 
 
-def _ends(names: list[str], bootstrap: Sequence[str], until: Until) -> Answer:
+def end_offsets(names: list[str], bootstrap: Sequence[str], until: Until = None) -> Answer:
+    """Return "ends": the high watermarks of these topics' partitions that have a leader."""
     from confluent_kafka import KafkaException, TopicPartition
     from confluent_kafka.admin import OffsetSpec
 

@@ -99,6 +99,14 @@ def disk(broker: str, seconds: float = SECONDS, replicas: bool = True) -> Disk:
     return Disk(size, free, copies)
 
 
+def sizes(broker: str) -> dict[Place, int]:
+    """The bytes of each copy on one broker, which may be too old to report its disk."""
+    answer = questions.kafka_answer(broker, requests.describe_log_dirs(version=2), SECONDS)
+    folder: Structure = {"error": INT16, "path": TEXT, "topics": by_topic(STORED)}
+    found = parsed(answer, {"throttle": INT32, "folders": Array(folder)})["folders"]
+    return {place: of["size"] for one in found for place, of in _by_place(one["topics"]).items()}
+
+
 def free_share(broker: str, seconds: float) -> float:
     """The share of one broker's disk that is free."""
     found = disk(broker, seconds, replicas=False)

@@ -184,9 +184,13 @@ def _protocol(d: Draft) -> None:
     if pinned and is_older(pinned, OLDEST_PROTOCOL):
         d.problem(
             f"{KAFKA}.{PROTOCOL}",
-            f"must be at least 3.0, is {shown(pinned)}: sinks and producers need the topic ids and"
-            " the record format of that protocol; leave it out",
+            f"must be at least 2.8, is {shown(pinned)}: sinks and producers need the topic ids of"
+            " that protocol; leave it out",
         )
+    elif pinned and is_older(pinned, "3.0-IV1"):  # from there on Kafka ignores the setting
+        for _, path, overrides in d.overrides():
+            for name in (name for name in overrides if name.endswith("message.format.version")):
+                d.problem(f"{path}.{name}", "could choose a format without producer ids; remove it")
 
 
 def _zookeeper_sessions(d: Draft) -> None:

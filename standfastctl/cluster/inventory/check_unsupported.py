@@ -13,7 +13,7 @@ from standfastctl.cluster.problems import Problem
 DISKS = "for several data disks, see docs/start/unsupported.md#several-data-disks"
 IPV6 = "for IPv6, see docs/start/unsupported.md#ipv6"
 LOGINS = "for Kerberos and OAuth, see docs/start/unsupported.md#kerberos-and-oauth"
-ADOPTING = "for servers that run already, see docs/start/unsupported.md#adopting-a-running-cluster"
+ADOPTING = "for servers that run already, see docs/start/adopting.md"
 USELESS = f"belongs to a login that Standfast does not set up; remove it; {LOGINS}"
 
 LOGIN = re.compile(r"(?i)kerberos|krb5|gssapi|keytab|oauth|oidc")

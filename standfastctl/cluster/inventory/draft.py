@@ -216,7 +216,7 @@ def _sections(d: Draft) -> None:
         if key not in known:
             d.problem(key, f"unknown key{no_such(key, ('extends', *known), 'known here:')}")
     for key in d.required:
-        if d.raw.get(key) in (None, {}, ""):
+        if d.raw.get(key) in (None, {}, "") and (key, d.raw.get(key)) != ("consumers", {}):
             verb = "is empty" if key in d.raw else "is missing"
             d.problem(key, f"{verb}; inventory/production.example.yml shows what belongs there")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from standfastctl.cluster.inventory import check_machines, check_settings, check_unsupported
 from standfastctl.cluster.inventory.draft import Draft, draft
@@ -23,13 +23,19 @@ def load(path: Path, root: Path = PROJECT) -> Cluster:
     problem found.
     """
     found = merged(path)
-    d = draft(found.tree, root)
-    check_machines.check(d)
-    risks = check_settings.check(d)
-    check_unsupported.check(d)
+    d, risks = checked(found.tree, root)
     if d.problems:
         raise found.error(d.problems)
     return _cluster(d, path.resolve(), risks)
+
+
+def checked(tree: dict[str, Any], root: Path) -> tuple[Draft, dict[str, str]]:
+    """Return an inventory with its problems, and its accepted risks."""
+    d = draft(tree, root)
+    check_machines.check(d)
+    risks = check_settings.check(d)
+    check_unsupported.check(d)
+    return d, risks
 
 
 def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:

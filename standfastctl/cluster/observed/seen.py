@@ -390,6 +390,7 @@ class MachineSeen:
     voter_cluster_id: str = ""  # what a KRaft controller's disk was formatted for
     left_out: bool = False  # whether its voter waits for `standfastctl rejoin`
     replacing: bool = False  # whether `standfastctl replace` has begun on it, and not ended
+    adoption: str = ""  # its cluster.plan.adoption.Stage
     monotonic: float = 0.0  # seconds since its boot: the clock of systemd's time stamps
     journal: tuple[Mapping[str, Any], ...] = ()  # the latest entries of rolls, the oldest first
     last_stand: LastStand | None = None  # what its guardian saw

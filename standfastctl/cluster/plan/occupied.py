@@ -83,7 +83,9 @@ def _of_machine(
         there = machine.units.get(unit, {}).get("LoadState", "not-found") != "not-found"
         held = [x for x in listeners if x.port in ports.get(s.service, ())]
         others = f"{OTHERS}; {ADOPTING}" if s.service in PLACES else OTHERS
-        if there and not link.startswith(SETS):
+        if machine.adoption and s.service in PLACES:
+            pass  # `adopt` stops the old server first, and lets no other deploy through
+        elif there and not link.startswith(SETS):
             why = "a unit of that name exists, and would be replaced"
             yield unit, "not Standfast's", "Standfast's", why, others
         elif held:

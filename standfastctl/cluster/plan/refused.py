@@ -22,6 +22,7 @@ from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import EXTERNAL, Cluster, Host, Migrating, Node, Witness
 from standfastctl.cluster.observed import in_use
 from standfastctl.cluster.observed.seen import MachineSeen
+from standfastctl.cluster.plan import adoption
 from standfastctl.cluster.plan.fold import Told, folded
 from standfastctl.cluster.plan.voters import deployed, in_files
 from standfastctl.cluster.secure import stages
@@ -68,6 +69,8 @@ def refusals(
     that the deploy is a step of `move-voter`, `securing` that it is a stage of `secure` or
     `standfastctl migrate`.
     """
+    if no := adoption.refusal(cluster, seen):
+        return [Refusal((), "adoption", "not final", "this deploy", no.what, str(no.next))]
     if other := _too_old(seen) or _of_phases(cluster, seen, securing):
         return folded(other)  # every other difference follows from it
     differ = {n: _differences(cluster, cluster.nodes[n], sets[n], of) for n, of in seen.items()}

@@ -12,8 +12,7 @@ LEVELS = {"3.9": 21, "4.3": 30, "4.4": 33}
 SHIPPED = {3: (3, 9, 2), 4: (4, 4, 0)}  # the archives that Standfast builds, by major version
 FIRST = "4.3"  # that of a new cluster (standfastd.on_disk.format)
 OLDEST_KAFKA = "3.7"
-# Below 2.8 topics have no ids, and below 3.0 a setting can choose a format without producer ids.
-OLDEST_PROTOCOL = "3.0-IV1"
+OLDEST_PROTOCOL = "2.8-IV1"  # below it topics have no ids
 
 
 def newest(version: str) -> str:

@@ -11,7 +11,7 @@ from standfastctl.cluster.maintenance.needs import aside
 from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import AIDES, UNITS, Cluster, Stage
 from standfastctl.cluster.observed.seen import AlarmSeen, Snapshot
-from standfastctl.cluster.plan import metadata_version, rights, upgrade
+from standfastctl.cluster.plan import adoption, metadata_version, rights, upgrade
 from standfastctl.cluster.reassignment.throttle import forgotten
 from standfastctl.cluster.recovery.under_way import narrowed
 from standfastctl.cluster.secure import stages
@@ -55,6 +55,7 @@ def notes(cluster: Cluster, seen: Snapshot, explain: Explain, missing: Missing) 
         *limits(cluster, seen),
         *put_aside(seen),
         *upgraded(seen),
+        *adopted(cluster, seen),
         *metadata_pinned(cluster, seen),
         *securing(seen),
         *revoking(cluster, seen),
@@ -205,13 +206,18 @@ def put_aside(seen: Snapshot) -> list[Cause]:
 
 def upgraded(seen: Snapshot) -> list[Cause]:
     """Note an upgrade of Kafka that has not finished."""
-    if not (what := upgrade.stands(seen.machines.values())):
+    if adoption.is_open(seen.machines) or not (what := upgrade.stands(seen.machines.values())):
         return []
     do = (
         f"once the upgrade has proved healthy, remove {PROTOCOL} from the inventory; standfastctl "
         "deploy, standfastctl roll"
     )
     return [Cause(what, do, "full")]
+
+
+def adopted(cluster: Cluster, seen: Snapshot) -> list[Cause]:
+    """Note the next step of a cluster that was adopted lately."""
+    return [Cause(*step, "full")] if (step := adoption.road(cluster, seen.machines)) else []
 
 
 def metadata_pinned(cluster: Cluster, seen: Snapshot) -> list[Cause]:

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
+from standfastctl.cluster.plan import adoption
 from standfastctl.cluster.status import authority
 from standfastctl.cluster.status.causes import causes, certificates, unasked
 from standfastctl.cluster.status.explain import (
@@ -74,9 +75,22 @@ def verdict(cluster: Cluster, seen: Snapshot, steps: Steps, missing: Missing) ->
     """Judge a snapshot. `steps` is what a roll has to do (cluster.roll.due), and `missing` what a
     deploy has to stage. Both are empty if they are unknown.
     """
+    if adoption.is_under_way(seen.machines):
+        return _adopting(cluster, seen)
     if found := growth(cluster, seen):
         return _growing(cluster, seen, steps, found)
     return _judged(cluster, seen, steps, missing)
+
+
+def _adopting(cluster: Cluster, seen: Snapshot) -> Verdict:
+    """No repair but the adoption's own knows the old servers."""
+    do = adoption.RESUME
+    if silent := [name for name in cluster.nodes if name not in seen.machines]:
+        do = f"switch {listed(silent)} on, or boot a fresh machine with its address; then {do}"
+    cause = Cause("an adoption is in progress, or was interrupted", do)
+    if stopped := Writes(cluster, seen).stopped:
+        return Verdict("down", stopped, (cause,))
+    return Verdict("degraded", "the promise holds only once the adoption is complete", (cause,))
 
 
 def _growing(cluster: Cluster, seen: Snapshot, steps: Steps, found: Growth) -> Verdict:

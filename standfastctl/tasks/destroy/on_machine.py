@@ -117,7 +117,9 @@ class Machine:
         if not self.sets.exists():
             return []
         found, users = [self.at(path) for path in self.noted.get("data", ())], self.accounts()[0]
-        for user, home in self.homes.items():
+        adopted = text(self.place["ADOPTION"] / "stage") in ("complete", "final")
+        others = self.place["ADOPTION"].exists() and not adopted  # old servers may use the homes
+        for user, home in () if others else self.homes.items():
             if user in users or (self.sets / user / "current").is_symlink():
                 found += [p for p in children(home) if matches(p.name, self.asked["in_home"])]
         ids = {int(row[2]) for n, row in self.table("passwd").items() if n in self.asked["users"]}

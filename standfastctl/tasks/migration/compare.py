@@ -29,9 +29,11 @@ ANSWER = 30.0  # seconds for the whole metadata, or for one group's positions
 LOADS = 5.0  # seconds in which a new coordinator may list none of its groups
 SHOWN = 20  # differences
 BACK = "standfastctl migrate --back"
-KEEP = sh(
-    "umask 077", f"cat > {BEFORE}.new", f"sync {BEFORE}.new", f"mv {BEFORE}.new {BEFORE}", "sync"
-)
+
+
+def keeping(path: str) -> str:
+    """Return the command that stores its input at `path`, whole or not at all."""
+    return sh("umask 077", f"cat > {path}.new", f"sync {path}.new", f"mv {path}.new {path}", "sync")
 
 
 def remember(cluster: Cluster) -> None:
@@ -39,8 +41,8 @@ def remember(cluster: Cluster) -> None:
     found = facts.of_zookeeper(tree.read(cluster.zookeeper_connect.split(",")))
     found |= positions(cluster)
     if _ruler(cluster) == "zookeeper":
-        content = json.dumps(found).encode()
-        tasks.all_of(connect.each(cluster.hosts, lambda n: tasks.feed(cluster, n, KEEP, content)))
+        keep, content = keeping(BEFORE), json.dumps(found).encode()
+        tasks.all_of(connect.each(cluster.hosts, lambda n: tasks.feed(cluster, n, keep, content)))
 
 
 def forget(cluster: Cluster) -> None:

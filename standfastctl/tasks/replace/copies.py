@@ -51,8 +51,8 @@ def fill(cluster: Cluster, console: Console, host: Host) -> None:
 def _look(cluster: Cluster, host: Host) -> Progress | None:
     """Return the broker's progress, or None if it could not be seen just now."""
     seen = topics(ask.topics(cluster))
-    disks = connect.each(cluster.hosts, lambda name: reassignments.disk(cluster.brokers[name]))
+    disks = connect.each(cluster.hosts, lambda name: reassignments.sizes(cluster.brokers[name]))
     if seen.complaint:
         return None
-    sizes = {cluster.hosts[name].broker_id: of.copies for name, of in tasks.split(disks)[0].items()}
+    sizes = {cluster.hosts[name].broker_id: of for name, of in tasks.split(disks)[0].items()}
     return progress(seen, sizes, host.broker_id)

@@ -16,6 +16,7 @@ from standfastctl import connect, resume
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster, Securing, Stage
 from standfastctl.cluster.observed.seen import BARE, Snapshot
+from standfastctl.cluster.plan import adoption
 from standfastctl.cluster.renewal.membership import mismatches
 from standfastctl.cluster.secure import stages
 from standfastctl.cluster.security.identities import subject
@@ -63,7 +64,9 @@ class Secure(Operation):
 
     def plan(self, run: Run) -> Plan:
         cluster = run.cluster
-        _learn(run, seen := stage.look(cluster))
+        if no := adoption.refusal(cluster, (seen := stage.look(cluster)).machines):
+            raise no
+        _learn(run, seen)
         standing = _standing(cluster, seen)
         now = max(standing, key=lambda move: move.stage)
         if self.back and now.stage >= Stage.BROKERS_CLOSED:

@@ -47,6 +47,7 @@ LINES = [
     "renew --identity kafka",
     "identity feed --pkcs12",
     "authority --retire",
+    "adopt --back --rate 2MB --accept-differences",
     "secure --close",
     "migrate --recipient 'Operations <ops@example.com>' --accept-differences",
     "refill --collector archive --rate 0.5",

@@ -77,7 +77,7 @@ TABLE: list[tuple[str, MachineSeen, dict[str, Any], str]] = [
         {},
         "firewall-cmd --permanent --add-port={9092,2181,2888,3888,9140}/tcp && firewall-cmd --rel",
     ),
-    ("no data of another cluster", bare(myid="4"), {}, "#adopting-a-running-cluster"),
+    ("no data of another cluster", bare(myid="4"), {}, "adopting.md"),
     ("packages can be installed", bare(), {"interrupted": True}, "a deploy finishes that"),
     ("the inventory's address", bare(), {"owns_address": False}, "hosts.kafka1.address: expected"),
     (

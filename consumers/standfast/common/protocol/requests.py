@@ -217,10 +217,10 @@ def _write_denial(principal: str) -> bytes:
     return topic + _text("*") + literal + _text(principal) + _text("*") + write + deny
 
 
-def describe_log_dirs(replicas: bool = True) -> Request:
+def describe_log_dirs(replicas: bool = True, version: int = 4) -> Request:
     """The disk of the broker that is asked, with every replica on it or with none."""
     topics = COMPACT_NULL if replicas else _compact_array([])
-    return Request(Api.DESCRIBE_LOG_DIRS, 4, TAGS + topics + TAGS)
+    return Request(Api.DESCRIBE_LOG_DIRS, version, TAGS + topics + TAGS)
 
 
 def incremental_alter_configs(broker: int, delete: Iterable[str]) -> Request:

@@ -12,6 +12,7 @@ from standfastctl.queries import look, shown
 from standfastctl.tasks.maintenance import needs
 from standfastctl.tasks.roll import left
 from standfastctl.tasks.space import segments
+from standfastd.ensemble.ensemble import SEEN
 from standfastd.on_disk import layout as on_hosts
 from standfastd.on_disk import stamp
 from standfastd.salvage import store
@@ -47,6 +48,7 @@ def test_a_look_at_a_machine_reads_what_lies_there() -> None:
     assert f"{layout.DATA}/{stamp.OLDER}" == look.OLDER
     kept = f"{layout.KAFKA}/{store.FOLDER}/*/{store.FINDINGS}"
     assert (kept, layout.TRUNCATIONS, layout.ROLLBACK) == look.LOSSES
+    assert (str(look.ADOPTION.parent), Path(layout.STAMPS_SEEN).name) == (layout.ADOPTION, SEEN)
     assert look.SEGMENTS == layout.SEGMENTS
     assert (look.GROWTH, f"{layout.DATA}/{look.RESERVE}") == (layout.GROWTH, layout.RESERVE)
     assert segments.RESERVE == look.RESERVE

@@ -1,7 +1,6 @@
 """Each refusal of something in docs/start/unsupported.md points there, and its steps work."""
 
 import re
-import sys
 
 import pytest
 
@@ -9,7 +8,6 @@ from standfastctl import init
 from standfastctl.errors import UsageError
 from standfastctl.paths import HOME
 from tests.unit.inventory_base import loaded, problems
-from tests.unit.kafka_base import Kafka
 
 PAGE = (HOME / "docs/start/unsupported.md").read_text()
 REFUSED = {
@@ -34,7 +32,6 @@ REFUSED = {
         "security: {kerberos: true}",
         "oauth: {}",
     ],
-    "adopting-a-running-cluster": ["kafka: {settings: {zookeeper.connect: 'old:2181'}}"],
 }
 
 
@@ -75,18 +72,6 @@ def test_the_pages_applications_load(tmp_path):
     assert loaded(tmp_path, entries).applications.keys() == {"billing", "reports"}
 
 
-def test_the_pages_script_copies_every_partition(tmp_path, monkeypatch):
-    old, new = Kafka(trades=3), Kafka(trades=1)
-    old.send("trades", b"a", None)
-    old.send("trades", b"b", partition=2, header=b"standfast-feed")
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "argv", ["copy_topic.py", old.bootstrap, new.bootstrap, "trades"])
-    exec(text := re.findall(r"(?ms)^```python\n(.*?)^```", PAGE)[0], script := {})
-    assert '"check.crcs": True' in text and '"auto.offset.reset": "error"' in text
-    script["source"].close()
-    copied = {record.value(): record for record in new.log("trades")}
-    assert copied.keys() == {b"a", b"b", None}
-    headers = dict(copied[b"a"].headers())
-    assert (copied[b"a"].key(), headers["name"]) == (b"k", b"v")
-    assert int(headers["standfast-event-time"]) == old.log("trades")[0].timestamp()[1]
-    assert ("standfast-feed", b"v") not in copied[b"b"].headers()
+def test_another_clusters_address_points_to_the_adoption(tmp_path):
+    (said,) = problems(tmp_path, "kafka: {settings: {zookeeper.connect: 'old:2181'}}")
+    assert said.endswith("docs/start/adopting.md")

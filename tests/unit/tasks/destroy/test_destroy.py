@@ -255,6 +255,12 @@ def test_what_others_have_on_the_machines_stays(fake, bare):
     assert bare.files() == before
 
 
+def test_a_cluster_that_was_given_back_keeps_its_log(fake, machines):
+    (machines["kafka1"] / layout.ADOPTION).mkdir()
+    fake.run("destroy --data --confirm lab")
+    assert [(machines[name] / SEGMENT).exists() for name in ("kafka1", "kafka2")] == [True, False]
+
+
 def test_a_machine_that_was_never_deployed_is_not_touched(fake, bare):
     host = bare.pop("kafka3")
     deploy(fake, bare)["kafka3"] = host

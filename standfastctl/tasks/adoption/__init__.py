@@ -1,0 +1,1 @@
+"""`standfastctl adopt`: take over a Kafka that somebody else installed."""
