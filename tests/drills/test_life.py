@@ -153,12 +153,12 @@ def test_a_life_loses_no_record(born, tmp_path, figure):
             figure(f"{what}: the whole", (fault.until - fault.at) / 1000)
             assert java.poll() is None, (tmp_path / "Life.log").read_text()
         wait_until(lambda: stream.acknowledged >= RECORDS, 2 * RECORDS / MUCH, "a million", every=5)
-        (sent,), (acknowledged,), got, log = (
+        (sent,), (acknowledged,), got, log, (moved,) = (
             [*map(int, line.split())] for line in java.communicate("end\n", 600)[0].splitlines()
         )
     print(f"feed: {stream.acknowledged}; Java: {sent} sent, {len(got)} read, {len(log)} in the log")
     assert acknowledged == sent > RECORDS / MUCH * JAVA_RATE / 2
-    assert sorted(log) == [*range(sent)]
+    assert (sorted(log), moved) == ([*range(sent)], 0)
     assert set(got) == set(log)
     # A rebalance repeats what was not committed. A position that is lost repeats everything.
     assert sorted(number for number in got if number < 30) == [*range(30)]

@@ -9,29 +9,35 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * An application that is never restarted: "FILE TOPIC RATE". Until a line comes on stdin, one
- * producer writes 0, 1, 2… and one consumer reads them in its group. It then prints four lines: how
- * many were sent, how many acknowledged, the numbers that the consumer got, and those in the log.
+ * producer writes 0, 1, 2… and one consumer reads them in its group. It then prints five lines: how
+ * many were sent, how many acknowledged, the numbers that the consumer got, those in the log, and
+ * how many of those are not at the offset that was acknowledged. It logs each slow acknowledgement.
  */
 public class Life {
     static final Duration POLL = Duration.ofMillis(200), LONGEST = Duration.ofMinutes(3);
+    static final Map<String, Long> offsets = Collections.synchronizedMap(new HashMap<>());
+    static int moved;
 
     public static void main(String[] words) throws Exception {
         var settings = new Properties();
         try (var file = Files.newInputStream(Path.of(words[0]))) {
             settings.load(file);
         }
-        settings.put("linger.ms", "500"); // each batch is flushed on three disks
+        settings.putIfAbsent("linger.ms", "500"); // each batch is flushed on three disks
         String topic = words[1];
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
-        AtomicLong sent = new AtomicLong(), acknowledged = new AtomicLong();
+        var sent = new AtomicLong();
         var writer = new Thread(() -> {
             try {
                 while (System.in.available() == 0) {
                     for (int n = 0; n < Integer.parseInt(words[2]) / 10; n++) {
                         String number = "" + sent.getAndIncrement();
+                        long began = System.currentTimeMillis();
                         producer.send(new ProducerRecord<>(topic, number, number), (at, error) -> {
-                            if (error == null) acknowledged.incrementAndGet();
+                            long took = System.currentTimeMillis() - began;
+                            if (took > 1000) System.err.println("slow " + began + " " + took);
+                            if (error == null) offsets.put(number, at.offset());
                             else error.printStackTrace();
                         });
                     }
@@ -58,7 +64,7 @@ public class Life {
         got.addAll(rest(consumer, partitions));
         consumer.seekToBeginning(partitions);
         var log = rest(consumer, partitions);
-        System.out.printf("%s%n%s%n%s%n%s%n", sent, acknowledged, String.join(" ", got), String.join(" ", log));
+        System.out.printf("%s%n%s%n%s%n%s%n%s%n", sent, offsets.size(), String.join(" ", got), String.join(" ", log), moved);
     }
 
     /** Reads from the present positions to the end of the log. */
@@ -67,7 +73,11 @@ public class Life {
         var ends = consumer.endOffsets(partitions);
         long deadline = System.nanoTime() + LONGEST.toNanos();
         do {
-            consumer.poll(POLL).forEach(record -> found.add(record.value()));
+            for (var record : consumer.poll(POLL)) {
+                found.add(record.value());
+                long told = offsets.getOrDefault(record.value(), -1L); // a retry may be told none
+                if (told >= 0 && told != record.offset()) moved++;
+            }
         } while (System.nanoTime() < deadline && !(consumer.assignment().containsAll(partitions)
             && partitions.stream().allMatch(one -> consumer.position(one) >= ends.get(one))));
         return found;
