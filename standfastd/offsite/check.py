@@ -6,11 +6,11 @@ import random
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from standfastd.offsite.batches import batches
 from standfastd.offsite.chain import PROJECT, Damaged, pieces_of
 from standfastd.offsite.reader import Coverage
 from standfastd.offsite.review import first_needed
 from standfastd.offsite.store import name_of
+from standfastd.on_disk.batches import batches
 
 if TYPE_CHECKING:
     from standfastd.offsite.keys import Key

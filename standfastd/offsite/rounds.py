@@ -11,9 +11,9 @@ from standfast.common.formats import few, topic_of
 from standfast.records import GENERATION
 from standfast.supervision import say, turns
 from standfastd.offsite import bases, cut
-from standfastd.offsite.batches import TRANSACTIONAL, batches, count_records
 from standfastd.offsite.brokers import TRANSACTIONS
 from standfastd.offsite.chain import PROJECT, Base, Cut, Log, Piece, State, Topic
+from standfastd.on_disk.batches import TRANSACTIONAL, batches, count_records
 from standfastd.quorum.interface import changed
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from standfastd.offsite import batches
+from standfastd.on_disk import batches
 
 SEGMENT_BYTES = 128 << 20  # retention deletes whole segments
 SPAN = 2**31 - 1  # offsets in a segment

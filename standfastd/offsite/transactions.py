@@ -16,9 +16,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from standfast.common.formats import topic_of
-from standfastd.offsite import batches
-from standfastd.offsite.batches import BODY, CONTROL, TRANSACTIONAL
-from standfastd.on_disk import segments
+from standfastd.on_disk import batches, segments
+from standfastd.on_disk.batches import BODY, CONTROL, TRANSACTIONAL
 from standfastd.on_disk.segments import CHECKED_FROM, LEAST
 
 if TYPE_CHECKING:

@@ -71,7 +71,7 @@ class Pace:
 
 def _replica_fault(args: argparse.Namespace, pace: Pace) -> str:
     """Fetch the offsets as a refill would. Returns what is wrong, or "" if every batch is sound."""
-    from standfastd.offsite.batches import batches
+    from standfastd.on_disk.batches import batches
     from standfastd.salvage.leader import Leader
 
     offset, end = args.offsets

@@ -19,8 +19,8 @@ from standfast.common.protocol.flexible import (
 from standfast.common.protocol.responses import by_topic
 from standfast.common.servers import group_offsets
 from standfast.common.servers.group_offsets import Commits
-from standfastd.offsite.batches import CONTROL, batches
 from standfastd.offsite.brokers import Brokers, Offsets, answered
+from standfastd.on_disk.batches import CONTROL, batches
 from standfastd.on_disk.segments import LEAST
 from standfastd.salvage.leader import OFFSETS
 from standfastd.servers import reassignments

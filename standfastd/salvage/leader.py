@@ -20,7 +20,7 @@ from standfast.common.protocol.flexible import (
     Values,
 )
 from standfast.common.protocol.responses import by_topic
-from standfastd.offsite.batches import batches
+from standfastd.on_disk.batches import batches
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

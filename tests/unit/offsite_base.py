@@ -10,13 +10,13 @@ from types import SimpleNamespace
 import pyrage
 
 from standfast.supervision import Watchdog
-from standfastd.offsite import batches, shipper
+from standfastd.offsite import shipper
 from standfastd.offsite.brokers import TRANSACTIONS, Glance, Partition
 from standfastd.offsite.check import check
 from standfastd.offsite.keys import Key, encrypted
 from standfastd.offsite.reader import Copy
 from standfastd.offsite.unpack import Job, Unpacking
-from standfastd.on_disk import segments
+from standfastd.on_disk import batches, segments
 from standfastd.quorum.interface import Sight, Topic
 
 IDENTITY = pyrage.x25519.Identity.generate()
