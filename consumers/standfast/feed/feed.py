@@ -499,8 +499,10 @@ class Feed:
         """Say which records of a closed feed are neither acknowledged nor spooled; "" if none."""
         spool = self._spool  # what waits there is safe, and must not be sent anew
         gone = self.lost() | spool.unsynced if spool else self.missing()
-        what = f"{len(gone)} not acknowledged: sequences {gone.text()}" if gone else ""
-        return "; ".join(filter(None, [self.error if gone or spool else "", what]))
+        unnoted = Ranges() if spool else self.unnoted.ranges()
+        kinds = {"not acknowledged": gone - unnoted, "not noted in the ledger": unnoted}
+        what = [f"{len(of)} {kind}: sequences {of.text()}" for kind, of in kinds.items() if of]
+        return "; ".join(filter(None, [self.error if gone or spool else "", *what]))
 
     def _close(self, deadline: float) -> Ranges:
         self._draining = True

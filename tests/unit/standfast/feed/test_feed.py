@@ -124,14 +124,14 @@ def test_a_close_does_not_wait_for_the_ledgers_next_flush(
 
 
 def test_what_a_full_disk_could_not_keep_is_told_from_what_was_not_acknowledged(
-    broker: Kafka, tmp_path: Path, full_disk: None, capsys: pytest.CaptureFixture[str]
+    broker: Kafka, tmp_path: Path, full_disk: None, capsys: pytest.CaptureFixture[str], caplog
 ) -> None:
     command = ["feed", "--bootstrap", broker.bootstrap, "--topic", "trades", "--generate", "3"]
     assert main([*command, "--ledger", str(tmp_path / "l"), "--no-progress"]) == 1
     said = capsys.readouterr().err
     assert "standfast: feed: the ledger cannot be written: No space left on device\n" in said
     assert "3 acknowledged, but not noted in the ledger: sequences 1-3; --resume sends" in said
-    assert "not acknowledged" not in said
+    assert "not acknowledged" not in said + caplog.text
 
 
 def test_whatever_ends_the_thread_of_the_acknowledgements_ends_the_feed(
