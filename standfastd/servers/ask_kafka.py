@@ -114,8 +114,10 @@ def _topic_settings(admin: Any, names: list[str], seconds: float) -> dict[str, A
     return found
 
 
-def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> Answer:
-    """Return a broker's dynamic settings, or a complaint. The broker itself is asked."""
+def broker_settings(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> Answer:
+    """Return a broker's effective "settings" and the "sources" of their values, as ConfigSource
+    names them; or a complaint. The broker itself is asked.
+    """
     from confluent_kafka import KafkaException
     from confluent_kafka.admin import ConfigResource, ConfigSource
 
@@ -126,8 +128,18 @@ def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> 
         entries = answers[resource].result(left(until) + 1).values()
     except (KafkaException, TimeoutError) as error:
         return complaint(f"broker {broker_id} did not report it ({words(error)})")
-    own = ConfigSource.DYNAMIC_BROKER_CONFIG.value
-    return {"settings": {e.name: str(e.value) for e in entries if int(e.source) == own}}
+    known = {source.value: source.name for source in ConfigSource}
+    sources = {e.name: known.get(int(e.source)) for e in entries}
+    return {"settings": {e.name: e.value for e in entries}, "sources": sources}
+
+
+def overrides(broker_id: int, bootstrap: Sequence[str], until: Until = None) -> Answer:
+    """Return a broker's dynamic settings, or a complaint."""
+    found = broker_settings(broker_id, bootstrap, until)
+    if "complaint" in found:
+        return found
+    own = (name for name, source in found["sources"].items() if source == "DYNAMIC_BROKER_CONFIG")
+    return {"settings": {name: str(found["settings"][name]) for name in own}}
 
 
 def groups(

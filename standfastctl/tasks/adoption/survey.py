@@ -12,7 +12,7 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from standfast.common.servers import questions
-from standfast.deadlines import CONNECT, answering
+from standfast.deadlines import CONNECT
 from standfastctl import connect, resume, tasks
 from standfastctl.cluster.adoption import obstacles
 from standfastctl.cluster.adoption.found import Found, Machine, State
@@ -26,7 +26,7 @@ from standfastctl.queries import ask
 from standfastctl.tasks.adoption import on_machine
 from standfastctl.tasks.backup import tree
 from standfastctl.tasks.migration.compare import positions
-from standfastd.servers.ask_kafka import words
+from standfastd.servers.ask_kafka import broker_settings
 
 LAYOUT = json.dumps({key: path for key, path in vars(layout).items() if key.isupper()})
 SECONDS = on_machine.STOP_SECONDS + 300.0
@@ -123,17 +123,11 @@ def _version(address: str) -> str:
 
 def _settings(cluster: Cluster) -> tuple[dict[str, dict[str, str]], frozenset[str]]:
     """Return each broker's effective settings, and the names of those that somebody has set."""
-    from confluent_kafka import KafkaException
-    from confluent_kafka.admin import ConfigResource, ConfigSource
-
-    admin, settings, changed = connect.admin(cluster), {}, set()
+    settings, changed = {}, set()
     for name, host in cluster.hosts.items():
-        asked = ConfigResource(ConfigResource.Type.BROKER, str(host.broker_id))
-        try:
-            answer = admin.describe_configs([asked], request_timeout=answering())[asked]
-            entries = answer.result(answering() + 1).values()
-        except (KafkaException, TimeoutError) as error:
-            raise RemoteError(f"{name} did not report its settings: {words(error)}") from None
-        settings[name] = {entry.name: entry.value or "" for entry in entries}
-        changed |= {e.name for e in entries if int(e.source) != ConfigSource.DEFAULT_CONFIG.value}
+        found = broker_settings(host.broker_id, cluster.bootstrap.split(","))
+        if "complaint" in found:
+            raise RemoteError(f"the settings of {name} cannot be read: {found['complaint']}")
+        settings[name] = {key: value or "" for key, value in found["settings"].items()}
+        changed |= {key for key, source in found["sources"].items() if source != "DEFAULT_CONFIG"}
     return settings, frozenset(changed)
