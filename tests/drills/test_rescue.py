@@ -23,9 +23,9 @@ from tests.drills.own_topic import send, topic, whole
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
 
-def commit(cluster, group, name, offset):
+def commit(cluster, consumer, reading_on, name, offset):
     """Set a consumer's offset in the drill's topic. Kafka allows that only in an empty group."""
-    unit = f"consumer-{group}.service"
+    unit, group = f"consumer-{consumer}.service", cluster.groups_of(consumer)[reading_on]
     try:
         for host in cluster.hosts:
             connect.run(cluster, host, f"systemctl stop {unit}", seconds=90)
@@ -59,7 +59,7 @@ def test_what_an_election_out_of_sync_costs_is_said_before_and_is_exactly_what_i
             wait_until(lambda: stream.acknowledged > before + 300, 60, "300 records more")
             assert stream.stop()
             after = len(in_log(cluster, name, stream.feed).sequences)
-            commit(cluster, next(iter(cluster.consumers)), name, after)
+            commit(cluster, next(iter(cluster.consumers)), left, name, after)
             with outside():
                 lab.kill(destroyed)
             early = fab(cluster.path, "rescue", "--elect", f"{name}/0", "--yes")
