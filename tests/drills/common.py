@@ -9,10 +9,12 @@ from pathlib import Path
 
 from drills.ground import Entry, Ground
 from standfastctl import connect
+from standfastctl.cluster.files.layout import LOCK
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
 from standfastctl.cluster.replace.known_hosts import fingerprint
+from standfastctl.cluster.system.shell import sh
 from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import Done
 from standfastctl.demo.hosts import Unit
@@ -21,6 +23,8 @@ from standfastctl.demo.result import Result
 from standfastctl.demo.stream import Stream
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
+from standfastctl.tasks import all_of, run_on
+from standfastctl.tasks.lock import SILENCE
 from tests.lab.common import processes
 
 PAUSE = 2.0  # seconds: the target for a pause of acknowledgements
@@ -90,6 +94,12 @@ def went_well(done: Done) -> Done:
     assert done.code == 0, done.text
     assert "Traceback" not in done.text, done.text
     return done
+
+
+def wait_for_the_lock(cluster: Cluster) -> None:
+    """A killed command's lock may stay until the machines miss its heartbeats."""
+    wait = sh(f"test ! -e {LOCK} || flock -w {SILENCE + 5} {LOCK} true")
+    all_of(run_on(cluster, cluster.present, wait))
 
 
 def servers(cluster: Cluster) -> dict[str, dict[str, Unit]]:

@@ -29,7 +29,7 @@ from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.adoption import survey
 from standfastctl.tasks.identity.settings import JAVA
-from tests.drills.common import LONGEST, loaded, nothing_is_lost, staged
+from tests.drills.common import LONGEST, loaded, nothing_is_lost, staged, wait_for_the_lock
 from tests.drills.migrations import lean_tree, on_kafka4, run, without_backups
 from tests.drills.old_cluster import HISTORY, HOME, OldCluster
 from tests.drills.programs import Programs, kafka_4
@@ -78,6 +78,7 @@ class Site:
             running.says(line, LONGEST)
             time.sleep(after)
         print(running.text, flush=True)
+        wait_for_the_lock(self.hosts)
 
     @contextmanager
     def application(self):

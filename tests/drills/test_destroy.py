@@ -18,7 +18,7 @@ from standfastctl.demo.fab import Running, fab
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG
 from standfastctl.lab import host
-from tests.drills.common import staged, went_well
+from tests.drills.common import staged, wait_for_the_lock, went_well
 from tests.lab.common import until
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
@@ -84,6 +84,7 @@ def test_without_its_data_a_deploy_brings_every_record_back(cluster, figure, tmp
             running.says("stop the brokers", 2 * LONG)
             running.kill()
             print(running.text)
+        wait_for_the_lock(cluster)
         ran(cluster, figure, "destroy", "--yes")
         assert everywhere(cluster, ORPHANS, USERS, UNITS, RULES) == {}
         assert everywhere(cluster, f"cat {STATE}/alert/told 2>/dev/null") == told

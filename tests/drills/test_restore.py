@@ -19,7 +19,7 @@ from standfastctl.demo.fab import Running, fab
 from standfastctl.demo.spool.judge import problems
 from standfastctl.demo.spool.remote import Application, producer_of
 from standfastctl.demo.wait import LONG, wait_until
-from tests.drills.common import went_well
+from tests.drills.common import wait_for_the_lock, went_well
 from tests.drills.own_topic import send, topic
 from tests.lab.common import Figure, everywhere
 
@@ -80,6 +80,7 @@ def test_without_a_backup_the_disks_say_all_that_matters(whole: Ground, cluster:
         with Running(cluster.path, "restore", "none") as running:
             running.says(word, 120)
             running.kill()
+        wait_for_the_lock(cluster)
     went_well(fab(cluster.path, "restore", "none"))
 
 

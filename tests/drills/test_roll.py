@@ -18,7 +18,15 @@ from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.queries import ask
 from standfastctl.tasks.roll.dynamic import elect_preferred
-from tests.drills.common import LITTLE, RESTARTS, flowing, servers, staged, went_well
+from tests.drills.common import (
+    LITTLE,
+    RESTARTS,
+    flowing,
+    servers,
+    staged,
+    wait_for_the_lock,
+    went_well,
+)
 from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 
 WHOLE = 90.0  # seconds: the target
@@ -124,6 +132,7 @@ def test_a_roll_goes_on_though_brokers_and_its_controller_die(
             at = unit(cluster, first, "kafka.service")
             rolling.says(r"kafka on \w+: restarting it", LONG)
             rolling.kill()
+        wait_for_the_lock(cluster)
         done = went_well(roll(changed))
         assert f"kafka on {first}: restarting" not in done.text
         assert unit(cluster, first, "kafka.service") == at, "what was done is not done again"

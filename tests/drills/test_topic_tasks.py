@@ -20,7 +20,7 @@ from standfastctl.demo import hosts
 from standfastctl.demo.fab import Running, fab
 from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.tasks.topics.log import opened
-from tests.drills.common import staged, went_well
+from tests.drills.common import staged, wait_for_the_lock, went_well
 from tests.lab.common import processes, status
 from tests.lab.states import anew
 
@@ -68,6 +68,7 @@ def killed(cluster, at, *words):
         running.says(at, 3 * LONG)
         running.kill()
         print(running.text)
+    wait_for_the_lock(cluster)
 
 
 def ran(cluster, *words):

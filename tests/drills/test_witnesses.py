@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from standfastctl.cluster.files.layout import LOCK
 from standfastctl.cluster.model import Cluster
 from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import Running, fab
@@ -16,9 +15,7 @@ from standfastctl.demo.outside import outside
 from standfastctl.demo.power import boot
 from standfastctl.demo.wait import LONG, now
 from standfastctl.lab.machine import Lab
-from standfastctl.tasks import all_of, run_on
-from standfastctl.tasks.lock import SILENCE
-from tests.drills.common import LONGEST, flowing, staged, went_well
+from tests.drills.common import LONGEST, flowing, staged, wait_for_the_lock, went_well
 from tests.lab.common import Figure, status, until
 
 pytestmark = pytest.mark.lab("bare", kraft="long")
@@ -62,8 +59,7 @@ def test_three_voters_become_five_and_survive_two_deaths(
                     running.says(said, LONGEST)
                     time.sleep(1)  # into that step
                 print(running.text)
-                # A killed command's lock may stay until its heartbeats are missed.
-                all_of(run_on(cluster, cluster.present, f"flock -w {SILENCE + 5} {LOCK} true"))
+                wait_for_the_lock(cluster)
                 if said == KILLS[1]:
                     midway(cluster, three, tmp_path)
             print(went_well(fab(cluster.path, "move-voter", seconds=LONGEST)).text)
