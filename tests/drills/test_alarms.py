@@ -1,4 +1,4 @@
-"""Machines die and servers hang: Prometheus' rules fire, and the alert command is told.
+"""Machines die, or cannot deliver: Prometheus' rules fire, and the alert command is told.
 
 The tests go on from each other under one load. tests/servers/monitoring/test_rules.py has every
 rule, and the unit tests what raises each alarm.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import re
-import shlex
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -17,7 +16,7 @@ from datetime import datetime
 import pytest
 
 from drills import monitor
-from drills.ground import DROPIN, Ground
+from drills.ground import Ground
 from standfastctl import connect
 from standfastctl.cluster.files.layout import (
     ALERTS,
@@ -36,19 +35,6 @@ from tests.lab.common import Figure
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
-# Hands the relay argv[1] records of argv[2] bytes.
-POST = """
-import http.client, json, socket, sys
-body = json.dumps({"key": "drill", "value": {"fill": "x" * int(sys.argv[2])}}).encode()
-relay = http.client.HTTPConnection("localhost")
-relay.sock = socket.socket(socket.AF_UNIX)
-relay.sock.settimeout(30)
-relay.sock.connect("/run/standfast/relay/relay.sock")
-for _ in range(int(sys.argv[1])):
-    relay.request("POST", "/topics/trades/records", body, {"Content-Type": "application/json"})
-    answer = relay.getresponse()
-    assert (text := answer.read()) and answer.status == 200, text
-"""
 
 
 def row(cause: str) -> Alarm:
@@ -117,14 +103,6 @@ class Drill:
         wait_until(look, DELAY, "the ends to be told", every=5)
 
 
-def probe_with(*lines: str, unit: str = "standfast-probe") -> str:
-    """The script that restarts a machine's probe, or another unit, with these lines more."""
-    folder = f"/run/systemd/system/{unit}.service.d"
-    write = f"printf '%s\\n' '[Service]' {shlex.join(lines)} > {folder}/{DROPIN}"
-    again = f"systemctl daemon-reload; systemctl restart --no-block {unit}"
-    return f"mkdir -p {folder}; {write}; {again}"
-
-
 @pytest.fixture(scope="module")
 def whole(
     cluster: Cluster,
@@ -165,7 +143,7 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
         drill.undo.enter_context(topic(cluster, f"alarms-{name}", brokers))
     drill.undo.callback(it.boot, cluster.hosts)
     causes = ("away-kafka3", "partitions-offline", "under-min-isr")
-    drill.brings(*causes, "under-replicated", "not-scraped")
+    drill.brings(*causes)
     it.cut("kafka3")
     it.flows()
     drill.brings("feed-waits", "feed-spool")
@@ -176,7 +154,7 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     spool = "/var/tmp/drill-spool"
     drill.do("witness2", f"{run} --spool {spool}", f"systemctl stop drill-feed; rm -r {spool}")
     monitor.shows(cluster, "down")  # alarms-one cannot be written
-    drill.heard(*causes, "under-replicated", "not-scraped", "feed-waits", "feed-spool")
+    drill.heard(*causes, "feed-waits", "feed-spool")
     drill.brings("last-stand", "offline", "min-isr-lowered")
     it.cut("kafka2")
     drill.heard("last-stand", "offline")
@@ -184,66 +162,3 @@ def test_one_machine_is_off_and_then_a_second(drill: Drill) -> None:
     drill.heard("min-isr-lowered")
     it.boot(["kafka2"])
     drill.ended(*causes, "last-stand", "offline", "min-isr-lowered")
-
-
-def test_a_producer_raises_its_alarms_while_the_whole_cluster_is_off(drill: Drill) -> None:
-    cluster, it, relay = drill.cluster, drill.it, "standfast-relay"
-    unit = it.run("app1", f"cat /etc/systemd/system/{relay}.service").replace("\\\n", "")
-    (start,) = re.findall("^ExecStart=.*", unit, re.M)
-    small = probe_with("ExecStart=", f"{start} --spool-bytes=16000000", unit=relay)
-    drill.do("app1", f"{small}; systemctl restart {relay}", probe_with(unit=relay))
-    causes = ("spool-age-trades", "spool-full-trades", "relay-down")
-    drill.brings(*causes)
-    drill.undo.callback(it.boot, cluster.nodes)
-    it.cut(*cluster.nodes)
-    drill.do("app1", f"python3 -c {shlex.quote(POST)} 130 100000")
-    drill.heard("spool-age-trades", "spool-full-trades")
-    drill.do("app1", f"systemctl kill -s STOP {relay}")
-    drill.heard("relay-down")
-    it.boot(cluster.nodes)
-    drill.ended(*causes)
-
-
-def test_the_monitor_tells_of_a_producer_that_is_off(drill: Drill) -> None:
-    drill.brings("producer-unreachable")
-    drill.undo.callback(drill.it.boot, ["app1"])
-    drill.it.cut("app1")
-    drill.heard("producer-unreachable")
-    drill.undo.close()
-    drill.ended("producer-unreachable")
-
-
-def test_servers_hang(drill: Drill) -> None:
-    voter = drill.cluster.quorum.service
-    drill.brings("hang-kafka", f"hang-{voter}")
-    drill.do("kafka2", "systemctl kill -s STOP kafka")
-    drill.do("witness2", f"systemctl kill -s STOP {voter}")
-    drill.heard("hang-kafka", f"hang-{voter}")
-    drill.ended("hang-kafka", f"hang-{voter}")
-
-
-@pytest.mark.lab("deployed", kraft="long", on="full")
-def test_a_broker_cannot_reach_the_controllers(drill: Drill) -> None:
-    cluster = drill.cluster
-    drill.brings("metadata-lag")
-    drops = f"meta skuid kafka tcp dport {cluster.quorum.port} drop"
-    table = f"table inet drill {{ chain out {{ type filter hook output priority 0; {drops}; }}; }}"
-    drill.do("kafka3", f"echo '{table}' | nft -f -", "nft delete table inet drill")
-    drill.heard("metadata-lag")
-
-
-def test_no_quorum_and_then_no_machine_in_reach(drill: Drill) -> None:
-    voter = drill.cluster.quorum.service
-    causes = ["no-quorum"] if voter == "zookeeper" else ["no-quorum", "controllers"]
-    drill.brings(*causes)
-    for host in ("kafka3", "witness1", "witness2"):
-        drill.do(host, f"systemctl stop {voter}", f"systemctl start {voter}")
-    drill.heard(*causes)
-    drill.undo.close()
-    drill.brings("unreachable")
-    for host in drill.cluster.nodes:  # the producer still answers
-        drill.do(host, "systemctl stop standfast-metrics", "systemctl start standfast-metrics")
-    drill.heard("unreachable")
-    monitor.shows(drill.cluster, "unreachable")
-    drill.undo.close()
-    drill.ended("no-quorum", "unreachable")

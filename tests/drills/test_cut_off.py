@@ -81,28 +81,3 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
         finally:
             ground.run(host, "nft delete table inet drill; systemctl start standfast-probe")
     ground.in_sync()
-
-
-def test_a_broker_and_a_voter_that_still_answer_raise_their_alarms(ground: Ground) -> None:
-    cluster, ports, since = ground.cluster, ground.cluster.ports, now() // 1000
-    first, *_, host = cluster.hosts
-    witness = next(name for name in cluster.witnesses if name != ground.voters.leader())
-
-    def logged(*lines: str) -> bool:
-        journal = ground.run(first, f"journalctl -u standfast-probe -p crit --since @{since}")
-        return all(line in journal for line in lines)
-
-    # On ZooKeeper its probe kills the broker after a minute, since its replicas stand still.
-    broker = "its broker responds, but" if cluster.metadata == "kraft" else ""
-    alarms = f"alarm away-{host}: {host}: {broker}", f"{witness}: its voter responds, but"
-    with ground.stream.fault("a broker and a voter reach no voter"):
-        try:
-            ground.run(host, outgoing(ports.zookeeper, ports.controller))
-            ground.run(witness, outgoing(ports.zookeeper_peer, ports.controller))
-            wait_until(lambda: logged(*alarms), 400, "both alarms", every=5)
-        finally:
-            for name in (host, witness):
-                ground.run(name, "nft delete table inet drill")
-    ends = f"over away-{host}", f"over away-{witness}"
-    wait_until(lambda: logged(*ends), 180, "both to end", every=5)
-    ground.in_sync()

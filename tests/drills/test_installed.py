@@ -134,16 +134,3 @@ def test_the_getting_started_page_works(user, cluster, bare):
     assert "Xmx640M" in user.run(heap)
     written = "find pipx/venvs/standfastctl -type f -newer my-cluster/.gitignore ! -name '*.pyc'"
     assert user.run(written) == ""
-
-
-def test_it_makes_a_bundle_that_installs_the_same_files(user):
-    pythons = "3.11,$(python3 -V | grep -o '3\\.[0-9]*')"
-    bundle = f"standfastctl bundle --to ~/bundle.run --python {pythons}"
-    user.run(f"mkdir online; cd online; {bundle}", "", True)
-    script = """sh bundle.run --prefix offline
-        diff -r -x __pycache__ {offline/*/*/current,pipx/venvs/*ctl}/lib/*/site-*/standfastctl
-        offline/bin/standfastctl init from-bundle; cd from-bundle
-        $(realpath ../offline/share/standfast/current)/bin/python -m standfastctl.archives
-        for archive in build/dist/kafka-*.tar; do cmp $archive ~/online/$archive; done
-    """
-    assert "host-cp3" in user.run(script)

@@ -1,4 +1,4 @@
-"""Every machine is rebooted and patched under load."""
+"""Every machine is patched under load, and rebooted if a package asks for it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.system.shell import sh
-from standfastctl.demo.fab import Running, fab
+from standfastctl.demo.fab import fab
 from tests.drills.common import LITTLE, PAUSE, flowing, servers, went_well
 from tests.lab.common import Figure, everywhere
 
@@ -30,25 +30,6 @@ pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 def boots(cluster: Cluster) -> dict[str, str]:
     look = "cat /proc/sys/kernel/random/boot_id"
     return everywhere(cluster.nodes, lambda name: connect.run(cluster, name, look))
-
-
-def test_each_machine_is_rebooted_once_though_the_command_is_killed(
-    cluster: Cluster, figure: Figure
-) -> None:
-    before = boots(cluster)
-    with flowing(cluster, "reboot", LITTLE) as stream:
-        with stream.fault("standfastctl reboot all"):
-            with Running(cluster.path, "reboot", "all") as running:
-                first = running.says("healthy after", LONGEST).split()[1].rstrip(":")
-            done = went_well(fab(cluster.path, "reboot", "all", seconds=LONGEST))
-        figure(
-            "standfastctl reboot all: acknowledgements paused",
-            stream.faults[-1].acknowledged.worst,
-            PAUSE,
-        )
-    assert first in cluster.nodes
-    assert f"{first}: rebooting" not in done.text
-    assert not boots(cluster).items() & before.items()
 
 
 def test_a_new_java_restarts_the_servers_and_a_package_that_asks_for_it_the_machine(

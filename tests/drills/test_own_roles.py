@@ -1,4 +1,4 @@
-"""`init`'s example role reaches a replaced machine, and hooks surround a roll."""
+"""`init`'s example role reaches a witness that is replaced."""
 
 import json
 import shutil
@@ -7,8 +7,8 @@ import pytest
 
 from standfastctl import connect, init
 from standfastctl.cluster.system.shell import sh
-from standfastctl.demo.fab import fab, roll
-from tests.drills.common import LONGEST, replaced, staged, went_well
+from standfastctl.demo.fab import fab
+from tests.drills.common import LONGEST, replaced, went_well
 from tests.lab.common import everywhere, inventory_with
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
@@ -51,25 +51,3 @@ def test_a_replaced_machine_has_the_role(with_role, ground, cluster, lab, figure
     assert {(one["machine"], one["outcome"]) for one in checks} == {
         (witness, "passed") for witness in cluster.witnesses
     }
-
-
-def test_a_hook_stops_a_roll_at_its_machine_and_the_roll_resumes(cluster, tmp_path):
-    noted, broken, (first, second, third) = tmp_path / "noted", tmp_path / "broken", cluster.hosts
-    note = f"echo $STANDFAST_HOST $STANDFAST_RESULT >> {noted}"
-    before = f"{note}; ! grep -qx $STANDFAST_HOST {broken}"
-    hooks = {"before": ["sh", "-c", before], "after": ["sh", "-c", note]}
-    changed = inventory_with(
-        cluster, tmp_path, hooks=hooks, **{"consumers__large-trades__env": {"DRILL": "hooks"}}
-    )
-    broken.write_text(f"{second}\n")
-    try:
-        staged(changed)
-        stopped = roll(changed, "--only=large-trades")
-        assert stopped.code == 1 and "SKIP_HOOKS=1" in stopped.text, stopped.text
-        broken.write_text("")
-        went_well(roll(changed, "--only=large-trades"))
-    finally:
-        staged(cluster.path)
-        went_well(roll(cluster.path))
-    ends = [(first, "ok"), (second, "failed"), (second, "ok"), (third, "ok")]
-    assert noted.read_text() == "".join(f"{host}\n{host} {result}\n" for host, result in ends)

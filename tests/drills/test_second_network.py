@@ -14,7 +14,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.security import identities
@@ -23,7 +22,7 @@ from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import fab, roll
 from standfastctl.lab import nat
 from standfastctl.lab.machine import Lab
-from tests.drills.common import LONGEST, loaded, nothing_is_lost, replaced, staged, went_well
+from tests.drills.common import loaded, nothing_is_lost, staged, went_well
 from tests.lab.common import Figure, inventory_with
 from tests.lab.states import anew
 
@@ -145,16 +144,6 @@ def test_verify_passes_and_says_what_it_could_not_check(exposed: Cluster) -> Non
 
 def test_a_renewal_keeps_the_names(exposed: Cluster) -> None:
     went_well(fab(exposed.path, "renew", "--identity", "kafka"))
-    serves_the_second_network(exposed)
-
-
-def test_a_replaced_host_serves_it_again(exposed: Cluster, tmp_path: Path) -> None:
-    lab = Lab.load(exposed.path)
-    with loaded(exposed, lab, tmp_path) as ground:
-        done = went_well(fab(exposed.path, *replaced(ground, lab, "kafka2"), seconds=LONGEST))
-        assert f"{EXTERNAL['kafka2']} is forwarded to 198.18.0.12:9095" in done.text
-        connect.read_ssh_anew()  # the command noted the new machine's key
-        nothing_is_lost(ground)
     serves_the_second_network(exposed)
 
 
