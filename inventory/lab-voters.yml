@@ -1,4 +1,4 @@
-# A lab whose voters change: from three to five, one to another machine, and back to three.
+# A lab whose voters change: from three to five, and back to three.
 #   INVENTORY=inventory/lab-voters.yml make test-long ONLY=test_voters.py   (take the other lab down before)
 name: lab-voters
 lab: voters
@@ -17,9 +17,6 @@ witnesses:
   witness1: {address: 198.18.44.14, voter_id: 4}
   witness2: {address: 198.18.44.15, voter_id: 5}
 
-# No database: a bare machine, which a witness moves to.
-databases:
-  witness3: {address: 198.18.44.16}
 
 ports: {kafka: 9092, zookeeper: 2181, zookeeper_peer: 2888, zookeeper_election: 3888}
 

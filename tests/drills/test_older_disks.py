@@ -20,12 +20,14 @@ from tests.drills.own_topic import topic, whole
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 RUNNING = older.AGES["snapshot of a running host"]
-RELEASE = {
-    "snapshot of a running host, booted first": pytest.mark.lab(
-        "deployed", zookeeper="long", kraft="release"
-    )
-}
-KINDS = [pytest.param(kind, marks=RELEASE.get(kind, ())) for kind in older.KINDS]
+KINDS = [
+    pytest.param(kind, marks=pytest.mark.lab("deployed", **tiers))
+    for kind, tiers in {
+        "snapshot of a running host, booted first": {"zookeeper": "long", "kraft": "release"},
+        "clone of another host's data, booted first": {"zookeeper": "long"},
+        "earlier disk, booted last": {"kraft": "long"},
+    }.items()
+]
 NO_STAMPS = {"on_disk/stamp.py": "def parsed(texts): return {}"}
 NO_SALVAGE = {"gate/discards.py": "def keep(*_): pass"}
 

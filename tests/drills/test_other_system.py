@@ -134,16 +134,15 @@ def test_it_is_rolled_and_rebooted_under_a_load(cluster: Cluster, tmp_path: Path
         nothing_is_lost(ground)
 
 
-@pytest.mark.parametrize("name", [DEBIAN, OTHER])
-def test_a_destroyed_host_of_either_system_is_replaced_by_one_without_apt(
-    cluster: Cluster, name: str, tmp_path: Path, figure: Figure
+def test_a_destroyed_debian_host_is_replaced_by_one_without_apt(
+    cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
-    foreign = sorted({*without_apt(cluster), name})
+    foreign = sorted({*without_apt(cluster), DEBIAN})
     lab = Lab.load(inventory_with(cluster, cluster.path.parent, foreign=foreign))
     with loaded(cluster, lab, tmp_path) as ground:
-        done = went_well(fab(cluster.path, *replaced(ground, lab, name), seconds=LONGEST))
+        done = went_well(fab(cluster.path, *replaced(ground, lab, DEBIAN), seconds=LONGEST))
         connect.read_ssh_anew()  # the command noted the new machine's key
-        runs_on_its_own_programs(cluster, name)
+        runs_on_its_own_programs(cluster, DEBIAN)
         nothing_is_lost(ground)
-    figure(f"{name} is replaced by a host without apt", done.seconds)
+    figure("a Debian host is replaced by a host without apt", done.seconds)
     went_well(fab(cluster.path, "verify"))

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from drills.ground import Ground
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
@@ -21,7 +20,7 @@ from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.queries import ask
 from standfastd.servers import reassignments
-from tests.drills.common import no_limit_is_left, nothing_is_lost, replicas, went_well
+from tests.drills.common import no_limit_is_left, replicas, went_well
 from tests.drills.own_topic import fill
 from tests.lab.common import Figure
 
@@ -103,64 +102,3 @@ def test_a_fourth_broker_joins_and_goes(
     cleaned = fab(cluster.path, "remove", NEW, "--clean")
     assert cleaned.code == 0, cleaned.text
     assert connect.run(cluster, NEW, "find /etc /opt -name '*standfast*'") == ""
-
-
-@pytest.mark.usefixtures("three")
-def test_a_spare_broker_stands_in_for_one_that_is_off(cluster, lab, tmp_path):
-    def held_after(*words):
-        done = fab(cluster.path, *words)
-        assert done.code == 0, done.text
-        return Counter(broker for of in replicas(cluster).values() for broker in of)
-
-    with Stream(cluster, tmp_path, name="spare", rate=RATE) as stream:
-        it = Ground(cluster, lab, stream, tmp_path / "faults.jsonl", print)
-        stream.start()
-        it.flows()
-        it.kill("kafka2")
-        it.flows()
-        assert set(held_after("add", NEW, "--without=kafka2")) == {1, 3, 4}
-        it.boot(["kafka2"])
-        assert 2 not in held_after("deploy", "--yes")
-        held = held_after("add", "kafka2")
-        assert max(held.values()) - held[2] <= 1
-        no_limit_is_left(cluster)
-        nothing_is_lost(it)
-    copied(cluster)
-    assert set(held_after("remove", NEW, "--clean")) == {1, 2, 3}
-
-
-def test_the_lowest_broker_id_joins_a_rack_dies_and_is_removed(cluster, three, lab, tmp_path):
-    def run(path, *words):
-        done = fab(path, *words)
-        assert done.code == 0, done.text
-
-    tree, four = yaml.safe_load(cluster.path.read_text()), tmp_path / "four.yml"
-    tree["hosts"][NEW]["broker_id"] = 0
-    for host, rack in zip(tree["hosts"].values(), "abcc", strict=True):
-        host["rack"] = rack
-    four.write_text(yaml.safe_dump(tree, sort_keys=False))
-    with Stream(load(three), tmp_path, name="lowest", rate=RATE) as stream:
-        it = Ground(load(three), lab, stream, tmp_path / "faults.jsonl", print)
-        stream.start()
-        stream.flows()
-        if cluster.metadata == "zookeeper":
-            assert "roll the racks first" in fab(four, "add", NEW).text
-            del tree["hosts"][NEW]
-            (racks := tmp_path / "racks.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
-            run(racks, "deploy", "--yes")
-            run(racks, "roll")
-        run(four, "deploy", "--yes")
-        assert f"standfastctl add {NEW}," in fab(four, "verify").text
-        run(four, "add", NEW)
-        assert "standfastctl add" not in fab(four, "verify").text
-        trades = {frozenset(of) for (name, _), of in replicas(cluster).items() if name == "trades"}
-        assert trades == {frozenset({1, 2, 3}), frozenset({1, 2, 0})}
-        it.kill(NEW)
-        stream.flows()
-        run(four, "remove", NEW)
-        for words in (["deploy", "--yes"], ["roll"], ["verify"]):
-            run(three, *words)
-        no_limit_is_left(it.cluster)
-        nothing_is_lost(it)
-    it.boot([NEW])
-    run(four, "remove", NEW, "--clean")

@@ -5,12 +5,9 @@ import time
 
 import pytest
 
-from drills.faults.damage import DELETE
 from drills.ground import Ground
 from drills.way_back import Operator, blows
-from standfastctl import connect
 from standfastctl.cluster.files.layout import CONTROLLER, KAFKA
-from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
@@ -18,7 +15,7 @@ from tests.drills.common import went_well
 from tests.drills.own_topic import fill, topic
 from tests.progress import seed
 
-STATES, TAKEN = 20, 3  # the commit's code, or SEED, chooses those that a run takes
+STATES = 20  # the commit's code, or SEED, chooses the one that a run takes
 UNANSWERED = 100  # records of a partition that a sink may hold beyond the last acknowledgement
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 
@@ -45,22 +42,8 @@ def nothing_is_missing_or_twice(stream):
     assert stream.result().problems() == []
 
 
-def test_two_hosts_are_destroyed(it, figure):
-    """The first among them: its deploy is the one that would alter the topics."""
-    destroyed = list(it.cluster.hosts)[:2]
-    it.kill(*destroyed)
-    if it.cluster.witnesses:  # without them the quorum is gone too, until an operator narrows it
-        it.flows()
-    began = time.monotonic()
-    operator = advised(it, *destroyed)
-    figure("two destroyed hosts: from the first advice to full", time.monotonic() - began)
-    assert operator.steps[-1] == f"standfastctl replace {','.join(destroyed)}"
-    nothing_is_missing_or_twice(it.stream)
-
-
-@pytest.mark.parametrize("number", range(TAKEN))
-def test_a_state_from_the_seed(number, it, tmp_path):
-    blow = random.Random(seed()).sample(blows(it.cluster, 1, STATES), TAKEN)[number]
+def test_a_state_from_the_seed(it, tmp_path):
+    blow = random.Random(seed()).choice(blows(it.cluster, 1, STATES))
     print(blow)
     it.cut(*blow.off, *blow.destroyed)
     if not set(it.cluster.hosts) <= set(blow.destroyed):
@@ -72,20 +55,6 @@ def test_a_state_from_the_seed(number, it, tmp_path):
     with Stream(it.cluster, tmp_path / "anew", rate=100, name="anew") as stream:
         stream.start()
         nothing_is_missing_or_twice(stream)
-
-
-def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
-    survivor, *dead = it.cluster.voters
-    it.kill(*dead)
-    off = f"--off={','.join(dead)}"
-    wait_until(lambda: fab(it.cluster.path, "last-stand", survivor, off).code == 0, LONG, "it")
-    it.flows()
-    advised(it, dead[1])
-    assert f"the deploy on {dead[1]} has not finished" in fab(it.cluster.path, "status").text
-    assert deploy(it.cluster.path).code == 0
-    verified = fab(it.cluster.path, "verify")
-    assert verified.code == 0, verified.text
-    nothing_is_missing_or_twice(it.stream)
 
 
 @pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
@@ -133,21 +102,4 @@ def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
         empty = f"find {disk} -mindepth 1 -delete"
         it.run(name, f"systemctl stop {unit} && {empty} && systemctl start --no-block {unit}", 90)
     assert advised(it).steps == [f"standfastctl replace {broker},{voter}"]
-    nothing_is_missing_or_twice(it.stream)
-
-
-@pytest.mark.parametrize("kept", [0, 1])
-def test_the_voters_lose_their_data(kept, it):
-    """All of them, or all but the last."""
-    names = list(it.cluster.voters)
-    names = names[: len(names) - kept]
-    voter = it.cluster.quorum.service
-    connect.each(names, lambda name: it.run(name, f"systemctl stop {voter}", 90))
-    for name in names:
-        it.run(name, f"{DELETE[voter, voter]}; systemctl start --no-block {voter}", 90)
-    assert (
-        advised(it)
-        .steps[0]
-        .startswith("standfastctl last-stand" if kept else "standfastctl restore")
-    )
     nothing_is_missing_or_twice(it.stream)

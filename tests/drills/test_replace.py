@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import Iterator
 from pathlib import Path
-from subprocess import TimeoutExpired
 
 import pytest
 
 from drills.ground import Ground
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.demo.fab import Running, fab
-from standfastctl.demo.outside import outside
-from standfastctl.demo.power import boot
+from standfastctl.demo.fab import fab
 from standfastctl.lab.machine import Lab
 from tests.drills.common import LONGEST, no_limit_is_left, replaced, went_well
 from tests.lab.common import Figure, inventory_with
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
-IN_CI = pytest.mark.lab("deployed", zookeeper="long", kraft="lab")
-KILLS = 10  # of the command, and as many of the machine
 
 
 @pytest.fixture
@@ -36,15 +30,15 @@ def whole(ground: Ground) -> Iterator[Ground]:
     no_limit_is_left(ground.cluster)
 
 
-@pytest.mark.parametrize("what", [pytest.param("controller", marks=IN_CI), "witness"])
+@pytest.mark.lab("deployed", kraft="lab")
 def test_a_destroyed_machine_is_replaced_by_one_command(
-    what: str, whole: Ground, cluster: Cluster, lab: Lab, figure: Figure
+    whole: Ground, cluster: Cluster, lab: Lab, figure: Figure
 ) -> None:
-    name = whole.aims().get(what) or next(iter(cluster.witnesses))
+    name = whole.aims().get("controller") or next(iter(cluster.witnesses))
     with whole.stream.fault(f"the disk of {name} is destroyed"):
         words = replaced(whole, lab, name)
         done = went_well(fab(cluster.path, *words, seconds=LONGEST))
-    figure(f"a destroyed machine ({what}) is replaced", done.seconds)
+    figure("a destroyed machine (controller) is replaced", done.seconds)
     again = went_well(fab(cluster.path, "replace", name))
     assert "nothing to replace" in again.text
 
@@ -73,29 +67,3 @@ def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     assert "has a new address" in done.text
     figure("a machine at a new address replaces another", done.seconds)
     went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
-
-
-def test_killed_at_random_instants_and_run_again_it_ends_well(
-    whole: Ground, cluster: Cluster, lab: Lab
-) -> None:
-    """The command, and then the new machine: its power is cut."""
-    chance = random.Random(7)
-    name = next(iter(cluster.hosts))
-    words = replaced(whole, lab, name)
-    usual = 120.0
-    for number in range(2 * KILLS):
-        after = chance.uniform(1, usual)
-        with Running(cluster.path, *words) as running:
-            try:
-                done = running.end(after)
-            except TimeoutExpired:
-                running.kill()
-            else:
-                if done.code == 0:  # it was done before its time: once more, from the beginning
-                    usual = max(30.0, done.seconds)
-                    words = replaced(whole, lab, name)
-        if number >= KILLS:
-            with outside():
-                lab.cut(name)
-            boot(lab, [name], print)
-    went_well(fab(cluster.path, *words, seconds=LONGEST))

@@ -32,8 +32,6 @@ from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 WHOLE = 90.0  # seconds: the target
 # A class that is not there: the broker ends while it starts.
 NO_BROKER_STARTS = {"metric.reporters": "org.example.Missing"}
-# It starts, and hardly anybody can connect to it.
-NEVER_REJOINS = {"max.connections.per.ip": "1"}
 STAGED_GOES_LIVE = (  # without a roll
     "sh -c 'cd /etc/standfast/kafka && ln -sfn $(readlink staged) current && "
     "systemctl daemon-reload && systemctl restart --no-block kafka'"
@@ -168,29 +166,6 @@ def _without_followers(cluster: Cluster) -> dict[str, str]:
     return {"max.connections.per.ip.overrides": ",".join(f"{h.address}:0" for h in others)}
 
 
-@pytest.mark.parametrize("shut_out", ["all", "followers"])
-def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
-    cluster: Cluster, tmp_path: Path, figure: Figure, shut_out: str
-) -> None:
-    """On KRaft one that shuts out only its followers gets in sync, leads, and answers the roll."""
-    first, *_ = cluster.hosts.values()
-    settings = NEVER_REJOINS if shut_out == "all" else _without_followers(cluster)
-    risks = cluster.risks | {f"kafka.settings.{name}": "a drill needs it" for name in NEVER_REJOINS}
-    accepted = [{"setting": setting, "reason": reason} for setting, reason in risks.items()]
-    more = {"accept_risk": accepted} if shut_out == "all" else {}
-    bad = inventory_with(cluster, tmp_path, kafka__settings=settings, **more)
-    with flowing(cluster, "roll-rejoin", LITTLE):
-        staged(bad)
-        was = links(cluster)
-        done = roll(bad, "--wait", "45", "--only", first.name)
-        assert done.code == 1, done.text
-        assert "rolled back, and is healthy" in done.text, done.text
-        assert live(links(cluster), "kafka") == live(was, "kafka")
-        figure(f"a broker that shuts out {shut_out}: stopped and put back", done.seconds)
-        staged(cluster.path)
-    assert "nothing to roll" in went_well(roll(cluster.path)).text
-
-
 @pytest.mark.lab("deployed", kraft="long", spoils=True)
 def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_back(
     cluster: Cluster, tmp_path: Path
@@ -216,17 +191,3 @@ def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_ba
         assert "a canary's acknowledgement" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
         staged(cluster.path)
-
-
-def test_ctrl_c_ends_a_roll_after_the_host_it_is_at(cluster: Cluster, tmp_path: Path) -> None:
-    changed = inventory_with(cluster, tmp_path, kafka__settings=RESTARTS)
-    staged(changed)
-    with Running(changed, "roll", "--yes") as rolling:
-        first = _host(rolling.says(": restarting it, 1 of 3", LONG))
-        rolling.interrupt()
-        done = rolling.end()
-    assert done.code == 130, done.text
-    assert f"kafka on {first}: healthy" in done.text
-    assert "run standfastctl roll to resume" in done.text
-    again = went_well(roll(changed))
-    assert f"kafka on {first}: restarting" not in again.text

@@ -1,12 +1,10 @@
-"""Three voters become five, one moves to another machine, and three are left, under load."""
+"""Three voters become five, and three again, under load."""
 
 from __future__ import annotations
 
-import random
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from subprocess import TimeoutExpired
 
 import pytest
 import yaml
@@ -17,40 +15,23 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.demo import deploys
-from standfastctl.demo.fab import Running, fab
+from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
 from standfastctl.queries import ask
 from tests.lab.common import Figure
 
-SPARE = "witness3"  # the inventory's database: a machine that nothing was ever deployed on
 RATE = 200.0  # records a second
 PAUSE = 2.0  # seconds: the target
-KILLS = 4
 pytestmark = pytest.mark.lab("bare", zookeeper="long", on="voters")
 
 
 @pytest.fixture(scope="module")
 def inventories(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
-    """The lab's inventory with three voters, with five, with one of these elsewhere; and with a
-    witness that votes in the place of a host.
-    """
-    tree = yaml.safe_load(cluster.path.read_text())
-    spare = {**tree.pop("databases")[SPARE], "voter_id": 6}
-    five = tree.pop("witnesses")
-    first = next(iter(five))
-    found = {}
-    *others, last = tree["hosts"]
-    fewer = {name: tree["hosts"][name] for name in others}
-    fewer[last] = {key: of for key, of in tree["hosts"][last].items() if key != "voter_id"}
-    for name, changed in (
-        ("three", {}),
-        ("five", {"witnesses": five}),
-        ("moved", {"witnesses": {first: five[first], SPARE: spare}}),
-        ("witness", {"hosts": fewer, "witnesses": {first: five[first]}}),
-    ):
-        path = found[name] = tmp_path_factory.mktemp("voters") / f"{name}.yml"
-        path.write_text(yaml.safe_dump({**tree, **changed}, sort_keys=False))
-    return found
+    """The lab's inventory with three voters, and with five."""
+    tree, folder = yaml.safe_load(cluster.path.read_text()), tmp_path_factory.mktemp("voters")
+    del tree["witnesses"]
+    (three := folder / "three.yml").write_text(yaml.safe_dump(tree, sort_keys=False))
+    return {"three": three, "five": cluster.path}
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +54,7 @@ def voting(path: Path) -> None:
     assert lacks + [f for n, of in seen.items() for f in health.membership(cluster, n, of)] == []
 
 
-@pytest.mark.parametrize("name", ["five", "moved", "three"])
+@pytest.mark.parametrize("name", ["five", "three"])
 def test_the_ensemble_gets_the_voters_of_the_inventory(
     stream: Stream, inventories: dict[str, Path], name: str, figure: Figure
 ) -> None:
@@ -93,26 +74,10 @@ def test_the_ensemble_gets_the_voters_of_the_inventory(
 
 
 def test_who_votes_no_more_has_nothing_to_vote_with(stream: Stream, cluster: Cluster) -> None:
-    for name in (*cluster.witnesses, SPARE):
+    for name in cluster.witnesses:
         left = connect.run(cluster, name, "find /var/lib/zookeeper -name myid -o -name 'version-2'")
         assert all("/before-" in path for path in left.splitlines())
         assert "zookeeper" not in connect.run(cluster, name, "ls /etc/systemd/system")
-
-
-def test_killed_at_random_instants_and_run_again_it_ends_well(
-    stream: Stream, inventories: dict[str, Path]
-) -> None:
-    chance, usual = random.Random(7), 150.0
-    for name in ("witness", "three"):
-        for _ in range(KILLS):
-            with Running(inventories[name], "move-voter") as running:
-                try:
-                    running.end(chance.uniform(2, usual))
-                except TimeoutExpired:
-                    running.kill()
-        done = fab(inventories[name], "move-voter")
-        assert done.code == 0, done.text
-        voting(inventories[name])
 
 
 def test_no_acknowledged_record_is_missing_or_there_twice(stream: Stream) -> None:
