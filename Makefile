@@ -146,7 +146,7 @@ quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: d
 	@$(VENV)python -m drills.quiet
 
 five: setup dist ## five brokers of which any two die, on a lab of their own
-	@INVENTORY=inventory/lab-five.yml $(VENV)pytest $(DRILL) --tier long tests/drills/test_five_brokers.py
+	@INVENTORY=inventory/lab-kraft-five.yml $(VENV)pytest $(DRILL) --tier long tests/drills/test_five_brokers.py
 
 drills: ## test-long on INVENTORY, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
 	@$(MAKE) --no-print-directory test-long lab-down lab-up INVENTORY=$(INVENTORY)

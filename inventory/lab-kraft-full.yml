@@ -1,5 +1,5 @@
 # lab.yml on KRaft: lab-kraft.yml with the database, the monitor and the producer.
-#   INVENTORY=inventory/lab-kraft-full.yml make test-long ONLY=test_alarms   (take the other lab down before)
+#   INVENTORY=inventory/lab-kraft-full.yml make test-long ONLY=test_monitoring   (take the other lab down before)
 name: lab-kraft-full
 lab: kraftfull
 metadata: kraft

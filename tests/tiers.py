@@ -7,7 +7,8 @@ Each test in tests/lab and tests/drills has a marker, such as
 
 It names the starting state, and the tier in each mode; a mode that it leaves out does not run the
 test. `on` is the kind of lab. `spoils` says that no other test can use the lab afterwards.
-A test's own marker replaces its module's.
+A test's own marker replaces its module's. The long tier runs a test in one mode, unless the mode is
+its subject.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ LABS = {
     "usual": {"zookeeper": "lab.yml", "kraft": "lab-kraft.yml"},
     "full": {"zookeeper": "lab.yml", "kraft": "lab-kraft-full.yml"},  # database, monitor, producer
     "three": {"zookeeper": "lab-three.yml", "kraft": "lab-kraft-three.yml"},  # no witnesses
-    "four": {"zookeeper": "lab-four.yml", "kraft": "lab-kraft-four.yml"},
-    "five": {"zookeeper": "lab-five.yml", "kraft": "lab-kraft-five.yml"},
+    "four": {"zookeeper": "lab-four.yml"},
+    "five": {"kraft": "lab-kraft-five.yml"},
     "voters": {"zookeeper": "lab-voters.yml"},
 }
 

@@ -32,7 +32,7 @@ from tests.drills.common import loaded
 from tests.drills.own_topic import topic
 from tests.lab.common import Figure
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 TOLD = "/var/lib/standfast/alert/told"  # where the lab's `alert:` writes, a line a message
 DELAY = 720.0  # seconds: the longest delay of cluster/alarms.yml is ten minutes
 

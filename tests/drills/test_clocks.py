@@ -16,7 +16,7 @@ from tests.drills.common import loaded, nothing_is_lost, staged
 from tests.drills.own_topic import committed, lost, send, topic
 from tests.lab.common import inventory_with, until
 
-pytestmark = pytest.mark.lab("bare", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("bare", kraft="long")
 # Kafka looks for expired offsets every ten minutes, and a jump is shorter.
 OFTEN = {"offsets.retention.check.interval.ms": "10000"}
 IDLE_GROUPS = [f"idle-{number}" for number in range(9)]  # some for each coordinator

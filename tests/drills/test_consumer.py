@@ -1,4 +1,4 @@
-"""A bad handler's rollback under load; a pause and a resume that one host misses."""
+"""A bad handler's rollback under load, a killed collector, and a pause that one host misses."""
 
 from __future__ import annotations
 
@@ -8,16 +8,19 @@ from pathlib import Path
 
 import pytest
 
+from drills import faults
+from drills.plan import Planned
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
+from standfastctl.demo import hosts
 from standfastctl.demo.fab import fab
 from standfastctl.demo.wait import LONG, wait_until
 from tests.drills.common import nothing_is_lost, staged, went_well
 from tests.lab.common import inventory_with, status
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 SOURCE = Path("build/drills/numbers_seen.py")  # in the project's folder
 HANDLER = {"handler": "numbers_seen:handle", "files": [str(SOURCE)], "topics": ["trades"]}
 HANDLER |= {"sink": "warehouse", "dead_letter": "trades.dead-letter"}
@@ -76,6 +79,15 @@ def test_a_bad_handler_is_rolled_back_under_load_and_nothing_is_skipped(ground, 
     numbers = [int(n) for n in sql(own, rows)]
     assert len(numbers) == len(ledger.acknowledged)
     assert Ranges.of(numbers).pairs() == ledger.acknowledged.pairs()
+
+
+def test_a_killed_collector_returns_before_another_host_gets_its_partitions(ground):
+    (host, *others), unit = ground.cluster.hosts, "consumer-archive.service"
+    ground.stream.healthy()
+    faults.strike(ground, Planned("kill -9 of a collector", (host,), "archive"))
+    for other in others:
+        assert "assigned: " not in hosts.journal(ground.cluster, other, unit, ground.entries[-1].at)
+    nothing_is_lost(ground)
 
 
 def test_a_pause_holds_on_a_host_that_was_off_and_through_its_boot(ground):

@@ -18,7 +18,7 @@ from standfastctl.tasks.audit.audit import command
 from tests.drills.own_topic import topic
 from tests.lab.common import Figure
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", kraft="long")
 
 
 def outgoing(*ports: int) -> str:

@@ -21,7 +21,7 @@ from standfastctl.lab import host
 from tests.drills.common import staged, wait_for_the_lock, went_well
 from tests.lab.common import until
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 # What packages and a boot write besides the files that dpkg lists, and the logs.
 GENERATED = re.compile(
     r"/var/(log|cache|tmp/systemd-private)|/var/lib/(apt|dpkg|systemd|ucf|dbus|private)\b|/tmp/"

@@ -22,7 +22,7 @@ from tests.lab.common import Figure, until
 
 BROKERS = 5
 PAIRS = list(combinations(range(BROKERS), 2))
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="five")
+pytestmark = pytest.mark.lab("deployed", kraft="long", on="five")
 
 
 @pytest.fixture(scope="module")

@@ -29,7 +29,7 @@ from tests.lab.states import anew
 
 TOPIC, PARTITIONS, FILLER = "flood", 3, os.urandom(100_000)
 RATE = 50  # records a second
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="three")
+pytestmark = pytest.mark.lab("own", zookeeper="long", on="three")
 
 
 @dataclass

@@ -34,7 +34,7 @@ from tests.lab.states import anew
 APP = Path("build/drills/app")  # in the project's folder
 KILLS = 100
 ODD = {"account": "odd", "quantity": "1,000"}
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("own", zookeeper="long", on="full")
 
 
 @pytest.fixture(scope="module")

@@ -95,7 +95,7 @@ def last_step(ground: Ground) -> Iterator[LastStep | None]:
         step.end()
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="lab")
+@kraft
 def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
     host = next(iter(ground.cluster.hosts))
     ground.stream.calm(10)
@@ -104,21 +104,12 @@ def test_a_crashed_broker_is_unregistered_at_once(ground: Ground) -> None:
     assert f"registered broker {ground.cluster.hosts[host].broker_id}" in said, said[-3000:]
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+@pytest.mark.lab("deployed", kraft="long")
 def test_killed_servers_start_from_their_class_data_archives(ground: Ground) -> None:
     cluster, host = ground.cluster, next(iter(ground.cluster.hosts))
     for server in (cluster.quorum.service, "kafka"):
         with starts_cheaper(cluster, host, server):
             faults.strike(ground, Planned(f"kill -9 of {server}", (host,), server))
-
-
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
-def test_a_killed_collector_returns_before_another_host_gets_its_partitions(ground: Ground) -> None:
-    (host, *others), unit = ground.cluster.hosts, "consumer-archive.service"
-    ground.stream.healthy()
-    faults.strike(ground, Planned("kill -9 of a collector", (host,), "archive"))
-    for other in others:
-        assert "assigned: " not in hosts.journal(ground.cluster, other, unit, ground.entries[-1].at)
 
 
 def test_a_broker_that_runs_unregistered_is_restarted(ground: Ground) -> None:
@@ -179,7 +170,7 @@ def test_a_wholly_emptied_disk_waits_for_an_operator_and_status_says_what_to_do(
     Operator(cluster, ground.lab, (), print).restore()
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+@pytest.mark.lab("deployed", kraft="long")
 def test_two_machines_die_at_once(ground: Ground) -> None:
     faults.strike(ground, Planned("silent deaths at once", tuple(ground.cluster.hosts)[1:]))
     ground.stream.whole()  # the probes elect the preferred leaders

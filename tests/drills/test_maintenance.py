@@ -24,7 +24,7 @@ CUT = sh(
     "rm netbase_*.deb",
     "truncate -s 0 /etc/rpc.dpkg-new",
 )
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 
 
 def boots(cluster: Cluster) -> dict[str, str]:

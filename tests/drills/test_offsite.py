@@ -33,7 +33,7 @@ from tests.lab.states import anew
 from tests.seaweedfs import LOGIN, Seaweed, program
 from tests.unit.offsite_base import IDENTITY, RECIPIENT
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="release", on="three")
+pytestmark = pytest.mark.lab("own", kraft="release", on="three")
 TELLER = {
     "writes": ["orders"],
     "reads": ["orders"],

@@ -22,7 +22,7 @@ from tests.lab.common import everywhere, inventory_with, status
 from tests.lab.states import anew
 from tests.unit.offsite_base import IDENTITY, RECIPIENT
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("own", zookeeper="long", on="full")
 UNIT = "consumer-offsite.service"
 
 

@@ -18,7 +18,7 @@ from standfastctl.demo.wait import LONG, NotYet, now, wait_until
 from tests.drills.common import nothing_is_lost
 from tests.drills.own_topic import topic, whole
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 RUNNING = older.AGES["snapshot of a running host"]
 KINDS = [
     pytest.param(kind, marks=pytest.mark.lab("deployed", **tiers))
@@ -99,7 +99,13 @@ def test_an_older_disk_never_leads_and_the_cluster_heals_by_itself(ground, kind)
     assert not missing(ground)
 
 
-@pytest.mark.parametrize("age", ["snapshot of a running host", "earlier disk"])
+@pytest.mark.parametrize(
+    "age",
+    [
+        "snapshot of a running host",
+        pytest.param("earlier disk", marks=pytest.mark.lab("deployed", kraft="long")),
+    ],
+)
 def test_without_stamps_the_other_gates_keep_every_record(cluster, lab, tmp_path, age):
     with own_load(cluster, lab, tmp_path, NO_STAMPS) as it:
         began = now()
@@ -132,6 +138,7 @@ def test_without_either_the_records_are_lost_and_kafkas_truncation_is_reported(
     status(it, r"\bfull: ")
 
 
+@pytest.mark.lab("deployed", kraft="long")
 def test_if_every_disk_is_older_status_says_so_and_an_operator_decides(cluster, lab, tmp_path):
     with own_load(cluster, lab, tmp_path) as it:
         reverted(it, list(cluster.hosts), older.Age(folders=older.AGES["earlier disk"].folders))

@@ -11,7 +11,7 @@ from standfastctl.demo.fab import fab
 from tests.drills.common import LONGEST, replaced, went_well
 from tests.lab.common import everywhere, inventory_with
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 FOLDER = "build/drills/iostat"
 REMOVE = sh(
     "{ systemctl disable --now iostat; true; }",

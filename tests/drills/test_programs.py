@@ -58,7 +58,7 @@ CONSUMERS = {
     },
 }
 ERRORS = {"package": "NameError", "jar": "NumberFormatException", "shell": "non-integer argument"}
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 
 
 def token(version: str) -> str:

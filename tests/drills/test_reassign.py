@@ -28,7 +28,7 @@ NEW = "kafka4"
 RATE = 200.0  # records a second
 BALLAST = 60_000_000  # bytes to move, beside the stream's
 PAUSE = 2.0  # seconds: the target
-pytestmark = pytest.mark.lab("bare", zookeeper="long", kraft="long", on="four")
+pytestmark = pytest.mark.lab("bare", zookeeper="long", on="four")
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from tests.progress import seed
 
 STATES = 20  # the commit's code, or SEED, chooses the one that a run takes
 UNANSWERED = 100  # records of a partition that a sink may hold beyond the last acknowledgement
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", kraft="long")
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def test_a_state_from_the_seed(it, tmp_path):
         nothing_is_missing_or_twice(stream)
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
+@pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_path):
     stale, *destroyed = it.cluster.hosts
     # Earlier drills leave dead letters, which fail an audit of the whole log.
@@ -94,7 +94,6 @@ def test_the_only_replicas_in_sync_are_destroyed_and_the_loss_is_stated(it, tmp_
         assert sink.conflicts or sink.kind == "sqlite"  # its files went with the destroyed disks
 
 
-@pytest.mark.lab("deployed", kraft="long")
 def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
     """A broker's, and on another machine a controller's, with the gates' copies of their ids."""
     broker, *_, voter = it.cluster.voters

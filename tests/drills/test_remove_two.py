@@ -11,7 +11,7 @@ from tests.drills.common import no_limit_is_left, nothing_is_lost, replicas, sta
 from tests.lab.common import until
 from tests.lab.states import anew
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="five")
+pytestmark = pytest.mark.lab("own", kraft="long", on="five")
 DEAD = ("kafka4", "kafka5")
 
 

@@ -18,7 +18,7 @@ from tests.drills.common import nothing_is_lost
 from tests.drills.own_topic import fill, topic
 from tests.lab.common import until
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 FOUND_SECONDS = 1200.0
 IN_SQLITE = """
 import sqlite3, sys

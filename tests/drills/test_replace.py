@@ -15,7 +15,7 @@ from standfastctl.lab.machine import Lab
 from tests.drills.common import LONGEST, no_limit_is_left, replaced, went_well
 from tests.lab.common import Figure, inventory_with
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 
 
 @pytest.fixture
@@ -53,6 +53,7 @@ def test_a_host_is_replaced_while_another_is_off(whole, cluster, lab):
     whole.boot([off])
 
 
+@pytest.mark.lab("deployed", kraft="long")
 def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     whole: Ground, cluster: Cluster, lab: Lab, tmp_path: Path, figure: Figure
 ) -> None:

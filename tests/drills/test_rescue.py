@@ -20,7 +20,7 @@ from standfastctl.demo.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
 from tests.drills.own_topic import send, topic, whole
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 
 
 def commit(cluster, consumer, reading_on, name, offset):

@@ -23,7 +23,7 @@ from tests.drills.common import wait_for_the_lock, went_well
 from tests.drills.own_topic import send, topic
 from tests.lab.common import Figure, everywhere
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 DATA = {"zookeeper": f"{SNAPSHOTS} {TRANSACTIONS}", "kraft": METADATA}
 # When a restore has read the disks, and when it has begun to write to the voters.
 STAGES = {
@@ -73,6 +73,7 @@ def test_what_came_after_the_backup_is_there_as_well(
         assert not ledger.acknowledged - in_log(cluster, later, ledger.feed).sequences
 
 
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
 def test_without_a_backup_the_disks_say_all_that_matters(whole: Ground, cluster: Cluster) -> None:
     """Interrupted on its way, and run again."""
     destroy(cluster)
@@ -98,7 +99,7 @@ def test_a_witness_that_was_left_out_returns_with_old_data_and_follows(whole, cl
     wait_until(lambda: fab(cluster.path, "status").code == 0, LONG, f"{away} to follow")
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+@pytest.mark.lab("deployed", kraft="long", on="full")
 def test_a_running_relay_goes_on_and_loses_nothing(whole, cluster, lab):
     """Its client remembers leader epochs, and would ignore lower ones."""
     relayed = Application(lab, whole.stream, producer_of(cluster, whole.stream.topic), "relay")

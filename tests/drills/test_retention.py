@@ -34,7 +34,7 @@ from tests.drills.own_topic import committed, fill
 from tests.lab.common import inventory_with, status, until
 from tests.unit.offsite_base import RECIPIENT
 
-pytestmark = pytest.mark.lab("bare", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("bare", kraft="long")
 RETENTION_SECONDS, SEGMENT_BYTES = 120, 10 * 2**20
 DUE_SECONDS = 900.0  # the retention, a proof's renewal and the probes' turns, on a slow machine
 BULK_BYTES_PER_SECOND = 300_000

@@ -37,7 +37,7 @@ STAGED_GOES_LIVE = (  # without a roll
     "systemctl daemon-reload && systemctl restart --no-block kafka'"
 )
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 
 
 def _host(line: str) -> str:
@@ -91,7 +91,7 @@ def live(found: dict[str, str | OSError], service: str) -> dict[str, list[str]]:
     return {h: [of for of in lines[h] if re.match(f"{service}/(current|good) ", of)] for h in lines}
 
 
-@pytest.mark.lab("deployed", zookeeper="lab", kraft="long", spoils=True)
+@pytest.mark.lab("deployed", zookeeper="lab", spoils=True)
 def test_a_bad_change_is_rolled_back_at_the_first_broker_and_a_good_one_reaches_all(
     cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
@@ -104,7 +104,6 @@ def test_a_bad_change_is_rolled_back_at_the_first_broker_and_a_good_one_reaches_
         figure("roll of kafka: the whole", done.seconds, WHOLE)
 
 
-@pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 def test_a_roll_goes_on_though_brokers_and_its_controller_die(
     cluster: Cluster, tmp_path: Path
 ) -> None:

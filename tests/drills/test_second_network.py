@@ -26,7 +26,7 @@ from tests.drills.common import loaded, nothing_is_lost, staged, went_well
 from tests.lab.common import Figure, inventory_with
 from tests.lab.states import anew
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("own", zookeeper="long")
 # Two hosts share a name; the third has an address, and another port than its listener.
 EXTERNAL = {
     "kafka1": "kafka.outside.test:19091",

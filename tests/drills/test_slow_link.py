@@ -14,7 +14,7 @@ from standfastctl.lab.machine import Lab
 from tests.drills.common import LONGEST, staged, went_well
 from tests.lab.common import inventory_with, status, until
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 CASES = [(ms, busy) for ms in (0, 80, 200, 400) for busy in (0, 3)]
 
 
@@ -44,7 +44,7 @@ def test_plan_and_verify_succeed(far: None, cluster: Cluster) -> None:
         went_well(fab(cluster.path, command, seconds=LONGEST))
 
 
-@pytest.mark.lab("deployed", zookeeper="long", kraft="long", spoils=True)
+@pytest.mark.lab("deployed", zookeeper="long", spoils=True)
 def test_deploy_roll_and_reboot_succeed(far: None, cluster: Cluster, tmp_path: Path) -> None:
     changed = inventory_with(cluster, tmp_path, kafka__settings={"queued.max.requests": 501})
     staged(changed)

@@ -31,7 +31,7 @@ SMALL, LARGE = 2**18, 2**30
 LONGEST = 0.6  # seconds that a program produces before its fault
 PAUSE = 0.01  # seconds between batches: short, so that many faults strike a request
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 
 
 def plan(seed):

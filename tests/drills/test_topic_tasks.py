@@ -24,7 +24,7 @@ from tests.drills.common import staged, wait_for_the_lock, went_well
 from tests.lab.common import processes, status
 from tests.lab.states import anew
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long", on="three")
+pytestmark = pytest.mark.lab("own", kraft="long", on="three")
 AGES = range(115, 0, -10)  # minutes; each is a record's value
 BACKDATED = {"message.timestamp.type": "CreateTime"}
 MOVE = ("move-consumer", "noting")
@@ -118,6 +118,5 @@ def test_a_topic_that_stops_every_roll_is_deleted_and_deletion_is_disabled_again
     assert "old" not in admin.list_topics(timeout=LONG).topics
     with pytest.raises(Exception, match="TOPIC_DELETION_DISABLED"):
         admin.delete_topics(["dead"])["dead"].result(LONG)
-    if own.metadata == "kraft":
-        assert {host: processes(own)[host]["kafka.service"].pid for host in brokers} == brokers
+    assert {host: processes(own)[host]["kafka.service"].pid for host in brokers} == brokers
     ran(own, "plan")

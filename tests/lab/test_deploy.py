@@ -29,7 +29,7 @@ from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 OTHER_THREADS = {"num.io.threads": "9"}
 
 quick = pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 
 
 def of(found: dict[str, str | OSError], kind: str) -> dict[str, list[str]]:
@@ -152,6 +152,7 @@ def full_disk(cluster: Cluster, host: str) -> Iterator[None]:
         connect.run(cluster, host, f"rm -f {ballast} {ballast}.rest")
 
 
+@pytest.mark.lab("deployed", kraft="long")
 def test_what_a_deploy_left_half_done_is_named_and_repaired_by_the_next(
     cluster: Cluster, victim: str, tmp_path: Path
 ) -> None:

@@ -16,7 +16,7 @@ from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 
 SILENCE = 2.0  # seconds: the kernel itself answers, however busy the programs are
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long")
 
 
 def answered(source: str, place: tuple[str, int]) -> bool:

@@ -22,7 +22,7 @@ from standfastd.page import history
 from tests.drills.planted import Secrets
 from tests.lab.common import Figure, inventory_with
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 MEMORY = 30e6  # bytes that node_exporter may take
 AGENTS = {"zookeeper": ("kafka", "zookeeper"), "kraft": ("kafka-kraft", "kafka-controller")}
 OTHER_BOARD = {"zookeeper": "kraft", "kraft": "ensemble"}
@@ -42,6 +42,7 @@ def expressions(cluster: Cluster) -> list[str]:
     return found
 
 
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
 def test_every_expression_of_the_dashboards_and_every_bean_has_an_answer(
     cluster: Cluster,
 ) -> None:
@@ -67,9 +68,8 @@ def test_the_monitor_serves_the_page_and_fab_writes_it(
     figure("the live page", time.monotonic() - began, 1)
     done = fab(cluster.path, "page", f"--into={tmp_path}/page.html")
     assert done.code == 0, done.text
-    role = ">controller<" if cluster.metadata == "zookeeper" else ">leader<"
     for html in (live, (tmp_path / "page.html").read_text()):
-        for words in ("<title>full", "Records per second", "begins a deploy", role):
+        for words in ("<title>full", "Records per second", "begins a deploy", ">controller<"):
             assert words in html
 
 

@@ -30,7 +30,7 @@ answer = relay.getresponse()
 assert answer.status == 200, answer.read()
 print(answer.read().decode())
 """
-pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="long", on="full")
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 
 
 def post(cluster, topic="trades", key=None, account=()):
@@ -53,12 +53,12 @@ def succeeds(inventory, *words):
     return done.text
 
 
-@pytest.mark.lab("deployed", zookeeper="lab", kraft="long", on="full")
+@pytest.mark.lab("deployed", zookeeper="lab", on="full")
 def test_a_record_goes_through_the_relay_into_the_cluster(cluster):
     acknowledged(cluster, post(cluster))
 
 
-@pytest.mark.lab("deployed", zookeeper="lab", kraft="long", on="full")
+@pytest.mark.lab("deployed", zookeeper="lab", on="full")
 def test_the_machine_keeps_its_firewall_and_settings_and_gets_no_java(cluster):
     find = "find /etc /opt/standfast -maxdepth 2 -path '*standfast*' ! -path '/etc/standfast*'"
     found = connect.run(cluster, APP, sh(find, "! command -v java", "! grep Standfast /etc/hosts"))

@@ -9,7 +9,7 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.demo.fab import fab
 from tests.lab.common import Figure
 
-pytestmark = pytest.mark.lab("deployed", zookeeper="lab", kraft="long")
+pytestmark = pytest.mark.lab("deployed", zookeeper="lab")
 
 
 BROKEN = {
