@@ -1,4 +1,4 @@
-"""The clock of one host, and of all, goes 15 and 60 days ahead and back under load."""
+"""The clock of one host goes 15 days ahead and back, and that of all 60 days, under load."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from drills import faults
-from drills.faults.clocks import DAYS, log_starts
+from drills.faults.clocks import log_starts
 from drills.lab import clock
 from drills.plan import Planned
 from standfastctl.cluster.model import Cluster
@@ -40,8 +40,10 @@ def test_no_record_and_no_offset_is_lost_and_the_control_loses_records(
         for group in IDLE_GROUPS:
             committed(cluster, group, idle, commit=7)
         it.stream.healthy()
-        for host, kind in zip([*cluster.hosts, *cluster.hosts], DAYS, strict=False):
-            targets = tuple(cluster.nodes) if kind.startswith("all") else (host,)
+        for kind, targets in (
+            ("clock 15 days ahead", tuple(cluster.hosts)[:1]),
+            ("all clocks 60 days ahead", tuple(cluster.nodes)),
+        ):
             faults.strike(it, Planned(kind, targets))
             gone = sum(log_starts(cluster, control).values())
             print(f"{kind}: the control has lost {gone} of {unguarded.acknowledged} records")

@@ -1,4 +1,4 @@
-"""Any two of five brokers lose power.
+"""Two of five brokers lose power.
 
 The tests go on from each other, in the order of this file, under one load.
 """
@@ -6,7 +6,6 @@ The tests go on from each other, in the order of this file, under one load.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import combinations
 
 import pytest
 
@@ -20,8 +19,7 @@ from standfastctl.queries import ask
 from tests.drills.common import loaded, nothing_is_lost, said
 from tests.lab.common import Figure, until
 
-BROKERS = 5
-PAIRS = list(combinations(range(BROKERS), 2))
+PAIRS = [(0, 1), (2, 4)]  # the guardian's unit tests have every state of five brokers
 pytestmark = pytest.mark.lab("deployed", kraft="long", on="five")
 
 
@@ -41,7 +39,7 @@ def ground(
 
 
 @pytest.mark.parametrize("pair", PAIRS, ids="{0[0]}-{0[1]}".format)
-def test_whichever_two_machines_die_every_partition_takes_writes_again(
+def test_after_two_machines_die_every_partition_takes_writes_again(
     ground: Ground, pair: tuple[int, int]
 ) -> None:
     """And min ISR is what it was once both are back."""

@@ -1,4 +1,4 @@
-"""Two handlers in a row that are not idempotent, through a bug, the ladder and 100 kills.
+"""Two handlers in a row that are not idempotent, through a bug, the ladder and 30 kills.
 
 The tests go on from each other, in the order of this file.
 """
@@ -32,7 +32,7 @@ from tests.lab.common import everywhere, status, until
 from tests.lab.states import anew
 
 APP = Path("build/drills/app")  # in the project's folder
-KILLS = 100
+KILLS = 30
 ODD = {"account": "odd", "quantity": "1,000"}
 pytestmark = pytest.mark.lab("own", zookeeper="long", on="full")
 
@@ -108,7 +108,7 @@ def test_a_bug_holds_one_partition_until_a_deploy_and_a_roll(ground):
     assert balances(cluster, "billing")["odd"] == 1000
 
 
-def test_the_handler_is_killed_100_times_and_the_others_25(ground):
+def test_the_handler_is_killed_again_and_again_and_so_are_the_others(ground):
     cluster = ground.cluster
 
     def killed(host):

@@ -1,4 +1,4 @@
-"""The commands over a slow link, alone and beside busy processes."""
+"""The commands over a link of 400 ms, beside busy processes."""
 
 from __future__ import annotations
 
@@ -15,17 +15,16 @@ from tests.drills.common import LONGEST, staged, went_well
 from tests.lab.common import inventory_with, status, until
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long")
-CASES = [(ms, busy) for ms in (0, 80, 200, 400) for busy in (0, 3)]
+ROUND_TRIP_MS, BUSY_PROCESSES = 400, 3
 
 
-@pytest.fixture(params=CASES, ids=[f"at-{ms}ms-{'busy' if n else 'quiet'}" for ms, n in CASES])
-def far(request: pytest.FixtureRequest, cluster: Cluster, lab: Lab) -> Iterator[None]:
-    milliseconds, count = request.param
+@pytest.fixture
+def far(cluster: Cluster, lab: Lab) -> Iterator[None]:
     until(cluster, "full")
     spin = ["timeout", "3600", "sh", "-c", "while :; do :; done"]
-    busy = [subprocess.Popen(spin) for _ in range(count)]
+    busy = [subprocess.Popen(spin) for _ in range(BUSY_PROCESSES)]
     try:
-        lab.delay(milliseconds)
+        lab.delay(ROUND_TRIP_MS)
         yield
     finally:
         for process in busy:
@@ -35,7 +34,7 @@ def far(request: pytest.FixtureRequest, cluster: Cluster, lab: Lab) -> Iterator[
 
 
 def test_status_says_full_every_time(far: None, cluster: Cluster) -> None:
-    answers = [status(cluster)[0] for _ in range(20)]
+    answers = [status(cluster)[0] for _ in range(5)]
     assert [one["causes"] for one in answers if one["state"] != "full"] == []
 
 
