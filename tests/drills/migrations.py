@@ -31,12 +31,12 @@ def without_backups(cluster, tmp_path: Path) -> None:
         shutil.move(backup, tmp_path)
 
 
-def on_kafka4(both: Path, **controller: str) -> Path:
+def on_kafka4(both: Path) -> Path:
     tree = yaml.safe_load(both.read_text())
     del tree["zookeeper"], tree["ports"]
     tree["kafka"]["archive"] = "build/dist/kafka-4.4.0.tar"
     copy = both.with_name("kafka4.yml")
-    copy.write_text(yaml.safe_dump(tree | {"controller": controller}, sort_keys=False))
+    copy.write_text(yaml.safe_dump(tree | {"controller": {}}, sort_keys=False))
     return copy
 
 

@@ -26,7 +26,7 @@ print(sqlite3.connect(sys.argv[1], 30, isolation_level=None).execute(sys.argv[2]
 """
 
 
-def test_a_row_that_is_deleted_from_each_sink_comes_back(ground, figure):
+def delete_a_row_from_each_sink(ground):
     stream, (host, *_) = ground.stream, ground.cluster.hosts
     wait_until(lambda: stream.acknowledged > 100, 60, "some records")
     stream.caught_up()
@@ -35,18 +35,15 @@ def test_a_row_that_is_deleted_from_each_sink_comes_back(ground, figure):
     assert ground.run(host, f"runuser -u standfast -- python3 -c {words}").strip() == "[(1,)]"
     for name in ground.cluster.databases:
         assert Database(stream, name).sql(delete) == "1"
-    began = time.monotonic()
-    stream.complete(stream.collectors, FOUND_SECONDS)
-    figure("a deleted row is back in each sink", time.monotonic() - began)
-    until(ground.cluster, "full")
-    nothing_is_lost(ground)
 
 
-def test_a_bit_that_flips_in_a_followers_closed_segment_is_repaired(ground, figure):
+def test_a_flipped_bit_in_a_closed_segment_and_deleted_rows_are_repaired(ground, figure):
+    """Both at once: each waits minutes for its turn to be checked."""
     cluster, (*_, follower) = ground.cluster, ground.cluster.hosts
     brokers = [host.broker_id for host in cluster.hosts.values()]
     with topic(cluster, "rotting", brokers, segment_bytes=str(SEGMENT)) as name:
         fill(cluster, name, 1, 3 * SEGMENT)
+        delete_a_row_from_each_sink(ground)
         ground.run(follower, f"python3 -c {shlex.quote(FLIP)} closed {name}")
         began, partition = time.monotonic(), f"{name}-0"
 
@@ -62,5 +59,7 @@ def test_a_bit_that_flips_in_a_followers_closed_segment_is_repaired(ground, figu
         assert unlike(), "the flip did no damage"
         wait_until(repaired, FOUND_SECONDS, f"{follower} to repair its replica", every=10)
         figure("a rotten closed segment is repaired", time.monotonic() - began)
+        ground.stream.complete(ground.stream.collectors, FOUND_SECONDS)
+        figure("that, and a deleted row is back in each sink", time.monotonic() - began)
         until(cluster, "full")
     nothing_is_lost(ground)

@@ -33,7 +33,7 @@ def released(cluster, tmp_path):
     """A lab that a release has deployed: its checkout, and its inventory, edited for the update."""
     root = checkout(tmp_path)
     inventory = Path(shutil.copy(root / "inventory/lab.yml", tmp_path))
-    anew(cluster, inventory)
+    anew(cluster, inventory, bare=[])
     deploy_with(root, root / "inventory/lab.yml")
     follow_upgrade_steps(inventory)
     become_operator(load(inventory))

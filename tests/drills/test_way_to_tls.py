@@ -13,7 +13,7 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import Running, fab
-from tests.drills.common import LITTLE, PAUSE, flowing, staged, went_well
+from tests.drills.common import LITTLE, PAUSE, flowing, staged, wait_for_the_lock, went_well
 from tests.drills.intruder import open_nodes
 from tests.lab.common import Figure, inventory_with
 from tests.lab.states import anew
@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.lab("own", zookeeper="long"), pytest.mark.timeout(2 * 
 
 @pytest.fixture
 def plain(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Bare hosts, and the lab's inventory as the previous Standfast could have it: without TLS, a
+    """New hosts, and the lab's inventory as the previous Standfast could have it: without TLS, a
     firewall and a hardened host.
     """
     tree = yaml.safe_load(cluster.path.read_text())
@@ -32,7 +32,7 @@ def plain(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
         tree.pop(key, None)
     inventory = tmp_path / "plain.yml"
     inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
-    anew(cluster, inventory)
+    anew(cluster, inventory, bare=[])
     monkeypatch.setenv(clients.IDENTITY, "")
     return inventory
 
@@ -51,17 +51,16 @@ def secure(plain: Path, tmp_path: Path) -> Path:
     return inventory_with(before, folder, **wanted, ports__kafka=9096)
 
 
-def test_a_move_that_was_killed_goes_back_and_loses_no_record(
-    cluster: Cluster, plain: Path, secure: Path
-) -> None:
-    with flowing(load(plain), "back", LITTLE):
-        for stage, words in ((5, ["secure"]), (3, ["secure", "--back"])):
-            with Running(secure, *words) as running:
-                running.says(f"^stage {stage}: ", LONGEST)
-                running.says("healthy after", LONGEST)
-            assert "standfastctl secure" in fab(secure, "status").text
-        went_well(fab(secure, "secure", "--back", seconds=LONGEST))
-    assert deploy(plain).changes == 0
+def go_half_way_and_back(cluster: Cluster, secure: Path) -> None:
+    """The command is killed in each direction."""
+    for stage, words in ((5, ["secure"]), (3, ["secure", "--back"])):
+        with Running(secure, *words) as running:
+            running.says(f"^stage {stage}: ", LONGEST)
+            running.says("healthy after", LONGEST)
+        wait_for_the_lock(cluster)
+        assert "standfastctl secure" in fab(secure, "status").text
+    went_well(fab(secure, "secure", "--back", seconds=LONGEST))
+    assert deploy(cluster.path).changes == 0
 
 
 def test_a_running_cluster_moves_to_tls_and_loses_no_record(
@@ -70,6 +69,7 @@ def test_a_running_cluster_moves_to_tls_and_loses_no_record(
     before, refused = load(plain), deploy(secure)
     assert (refused.code, "standfastctl secure" in refused.text) == (1, True), refused.text
     with flowing(before, "plaintext", LITTLE) as stream:
+        go_half_way_and_back(before, secure)
         with stream.fault("standfastctl secure"):
             done = went_well(fab(secure, "secure", seconds=LONGEST))
         figure(
