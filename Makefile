@@ -73,7 +73,7 @@ demo: .venv/.whole ## bring the lab up, deploy, stream, break things, show that 
 LAB_TESTS := $(VENV)pytest --timeout 1200 --session-timeout 3600 --maxfail 3 --durations 15
 KRAFT := INVENTORY=inventory/lab-kraft.yml
 LAB_FOLDERS := tests/lab tests/drills
-# One drill can take half an hour on two cores, and a file of them several hours.
+# One drill can take half an hour on two cores.
 DRILL := --timeout 3600 --durations 15
 
 # The servers' tests wait a lot, and take longest: lint and unit tests fill their gaps.
@@ -129,10 +129,10 @@ RESUME := $(LONG) --long-only '$(ONLY)' $(if $(AGAIN),--long-again) \
 build/openssh: # an sshd that is not installed, and so opens no port
 	@micromamba create --quiet --yes --prefix $(CURDIR)/$@ --channel conda-forge --override-channels openssh
 
-test-long: setup dist build/openssh ## all other tests: many hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
+test-long: setup dist build/openssh ## all other tests: hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
 	@sh setup.sh servers kcat chromium vde cc
 	@failed=0; run() { $(RESUME) "$$@" || { [ $$? != 2 ] || exit 2; failed=1; }; }; \
-	  run -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT); run $(DRILL) $(LONG_SERVERS); \
+	  run -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT); run $(DRILL) -n 3 --dist loadfile $(LONG_SERVERS); \
 	  for lab in $(LONG_LABS); do export INVENTORY=$$lab; run $(DRILL) $(LONG_LAB); done; \
 	  exit $$failed
 
