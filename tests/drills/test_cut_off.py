@@ -10,7 +10,8 @@ import pytest
 from drills.faults import cuts
 from drills.ground import Ground
 from drills.judge import checker, history, readback
-from standfast.feed.cut_off import disowned
+from standfast.common.servers import questions
+from standfastctl.cluster.model import Cluster
 from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import Overdue, now, wait_until
@@ -23,6 +24,12 @@ pytestmark = pytest.mark.lab("deployed", kraft="long")
 
 def outgoing(*ports: int) -> str:
     return cuts.rules([], [f"tcp dport {port} drop" for port in ports])
+
+
+def brokers_disagree(cluster: Cluster) -> bool:
+    """Whether the brokers give different lists of those that are alive."""
+    answers = questions.each(questions.kafka_metadata, cluster.brokers, 3).values()
+    return len({frozenset(answer.brokers) for answer in answers if answer.brokers}) > 1
 
 
 def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
@@ -68,7 +75,7 @@ def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Grou
         ground.run(host, outgoing(cluster.ports.zookeeper, cluster.ports.controller))
         try:
             ground.run(host, "systemctl stop standfast-probe")  # it could kill the broker first
-            wait_until(lambda: disowned(cluster.bootstrap.split(",")), 90, "its session to end")
+            wait_until(lambda: brokers_disagree(cluster), 90, "its session to end")
             stream.flows(90)
             refused = fab(cluster.path, *audit)
             assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
