@@ -1,4 +1,4 @@
-"""A Kafka that was installed by hand is adopted under a Java application's load, and given back.
+"""A hand-installed Kafka is adopted under load, and given back.
 
 The application starts once, with Kafka's defaults, and is never reconfigured.
 """

@@ -1,4 +1,4 @@
-"""Machines die, or cannot deliver: Prometheus' rules fire, and the alert command is told.
+"""Machines die: rules fire, and alarms are delivered.
 
 The tests go on from each other under one load. tests/servers/monitoring/test_rules.py has every
 rule, and the unit tests what raises each alarm.

@@ -1,4 +1,7 @@
-"""Certificates are renewed under load, for which every server of KRaft restarts."""
+"""Certificates are renewed under load.
+
+On KRaft every server restarts for that.
+"""
 
 from __future__ import annotations
 

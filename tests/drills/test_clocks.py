@@ -1,4 +1,4 @@
-"""The clock of one host goes 15 days ahead and back, and that of all 60 days, under load."""
+"""Clocks jump 15 and 60 days ahead, and back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A bad handler's rollback under load, a killed collector, and a pause that one host misses."""
+"""A handler's rollback, a killed collector, and a pause."""
 
 from __future__ import annotations
 

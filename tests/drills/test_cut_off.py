@@ -1,4 +1,4 @@
-"""A broker that is cut off from the voters still answers clients as the leader."""
+"""A broker that only clients reach still claims to lead."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A cluster is removed and comes back with every record; removed with its data, it leaves nothing.
+"""A cluster is removed, without its data and with them.
 
 The tests go on from each other, in the order of this file.
 """

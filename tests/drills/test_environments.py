@@ -1,4 +1,7 @@
-"""Staging and production from one project. Production is this lab, and staging a second one."""
+"""Staging and production from one project.
+
+Production is this lab, and staging a second one.
+"""
 
 import os
 import subprocess

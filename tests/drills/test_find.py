@@ -1,4 +1,4 @@
-"""One command finds an order among a million records, and says what the consumers did with one."""
+"""`records` finds an order among a million."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A feed floods the cluster: first it is held back, and then nothing protects the disks.
+"""A feed floods the disks, with and without protection.
 
 The tests go on from each other, in the order of this file.
 """

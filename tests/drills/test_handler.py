@@ -1,4 +1,4 @@
-"""Two handlers in a row that are not idempotent, through a bug, the ladder and 30 kills.
+"""Two chained handlers through a bug, the ladder and 30 kills.
 
 The tests go on from each other, in the order of this file.
 """

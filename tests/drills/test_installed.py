@@ -1,4 +1,4 @@
-"""Standfast as pipx installs it, for a user who is not root and has neither Maven nor Java.
+"""Getting started from pipx, without root, Maven or Java.
 
 The commands are read from docs/start/getting-started.md. The lab's network has no way
 out, so what downloads runs outside it: the installation, and the build of the archives.

@@ -1,6 +1,6 @@
-"""The last stand by hand, and the way back, wrong turns and all: all voters but one host's die.
+"""The last stand by hand and the way back, with wrong turns.
 
-The tests go on from each other, in the order of this file, under one load.
+All voters but one host's die. The tests go on from each other, in this order, under one load.
 """
 
 from __future__ import annotations

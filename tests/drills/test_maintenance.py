@@ -1,4 +1,4 @@
-"""Every machine is patched under load, and rebooted if a package asks for it."""
+"""Every machine is patched under load."""
 
 from __future__ import annotations
 

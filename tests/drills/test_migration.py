@@ -1,4 +1,4 @@
-"""From ZooKeeper to KRaft, back, and there for good, under load and with faults on the way."""
+"""To KRaft, back, and there again, under load and faults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every machine and the project folder are destroyed under load, and the log comes back."""
+"""A site is destroyed under load, and restored from a bucket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The copy in a mounted folder; a database and a producer outlive the brokers and witnesses."""
+"""A restore from a folder, beside a surviving database and producer."""
 
 from __future__ import annotations
 

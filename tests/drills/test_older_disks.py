@@ -1,4 +1,4 @@
-"""Disks that come back older: noticed by their stamps, or else caught by the others' gates."""
+"""Older disks are caught by their stamps, or by the others' gates."""
 
 import re
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""A cluster of Debian hosts and of hosts without apt, whose owner has provided the packages.
+"""A cluster of hosts with and without apt.
 
 The tests run in order on one lab of their own. Its first start needs micromamba.
 """

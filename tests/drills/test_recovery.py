@@ -1,4 +1,4 @@
-"""Machines are destroyed under load, and the advice of `status` alone brings all back."""
+"""The advice of `status` alone brings destroyed machines back."""
 
 import random
 import time

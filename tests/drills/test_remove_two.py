@@ -1,4 +1,4 @@
-"""Two of five brokers die for good, and are removed under load during the last stand."""
+"""Two dead brokers of five are removed during the last stand."""
 
 import pytest
 import yaml

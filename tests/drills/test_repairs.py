@@ -1,4 +1,4 @@
-"""Rows that are deleted from the sinks, and a follower's rotten segment, are repaired unasked."""
+"""Deleted rows and a rotten segment are repaired unasked."""
 
 from __future__ import annotations
 

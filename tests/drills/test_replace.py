@@ -1,4 +1,4 @@
-"""A machine's disk is destroyed under a load, and a bare machine takes its place by one command."""
+"""A bare machine replaces a destroyed one under load."""
 
 from __future__ import annotations
 

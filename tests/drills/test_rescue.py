@@ -1,4 +1,4 @@
-"""A partition whose only in-sync host is destroyed: shown, and led by the copy that is left."""
+"""`rescue` after a partition's only in-sync host is destroyed."""
 
 from __future__ import annotations
 

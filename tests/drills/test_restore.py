@@ -1,4 +1,4 @@
-"""Every voter's data are destroyed under a load; the brokers' disks are there. Nothing is lost."""
+"""Every voter's data are destroyed under load, and restored."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A retention of two minutes: what holds records, and deletion with one host dead or two destroyed.
+"""What holds records, and deletion with dead or destroyed hosts.
 
 The tests go on from each other, in the order of this file. Each holder has a topic of its own, so
 that their waits overlap.

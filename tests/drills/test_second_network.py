@@ -1,4 +1,4 @@
-"""A running cluster gets names and an external listener, and serves a client behind a real NAT.
+"""An external listener serves a client behind a real NAT.
 
 The tests run in order on one lab of their own.
 """

@@ -1,4 +1,4 @@
-"""Producers are killed and lose power at random instants, and lose no record that was spooled.
+"""Producers are killed and lose power, but no spooled record.
 
 KILLS, CUTS and SEED choose the faults. The seed fixes their order and delays, not the scheduler.
 """

@@ -1,4 +1,4 @@
-"""A running KRaft cluster gets two witnesses, though the command is killed; then two hosts die."""
+"""A cluster gets two witnesses, and then survives two deaths."""
 
 from __future__ import annotations
 
