@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import json
-import random
 import re
 import shlex
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 from typing import Any
 
 from standfast.supervision import turns
@@ -24,35 +22,6 @@ from standfastctl.lab.machine import Lab
 PATIENCE = 240.0  # seconds for which the advice may be to wait, or to read a journal
 STEPS = 12  # more steps than this are a loop
 LONGEST = 1800.0  # seconds for one command, on a slow machine
-
-
-@dataclass(frozen=True)
-class Blow:
-    """The machines that die at one instant: some can be switched on again, the others cannot."""
-
-    off: tuple[str, ...]
-    destroyed: tuple[str, ...]
-
-    def __str__(self) -> str:
-        return f"destroyed {'+'.join(self.destroyed)}, off {'+'.join(self.off) or 'none'}"
-
-
-def blows(cluster: Cluster, seed: int, count: int) -> list[Blow]:
-    """Return `count` different blows, each of which destroys a machine. The first ones destroy a
-    host with the last voter, two hosts with it, and all hosts.
-    """
-    hosts, last = tuple(cluster.hosts), list(cluster.voters)[-1]
-    chance = random.Random(seed)
-    found = dict.fromkeys(
-        Blow((), tuple(dict.fromkeys(names)))
-        for names in ((hosts[0], last), (*hosts[:2], last), hosts)
-    )
-    while len(found) < min(count, 3 ** len(cluster.nodes) - 2 ** len(cluster.nodes)):
-        fates = {name: chance.choice("aaodd") for name in cluster.nodes}
-        off, destroyed = (tuple(n for n in fates if fates[n] == fate) for fate in "od")
-        if destroyed:
-            found[Blow(off, destroyed)] = None
-    return list(found)[:count]
 
 
 class Operator:

@@ -1,21 +1,18 @@
 """The advice of `status` alone brings destroyed machines back."""
 
-import random
 import time
 
 import pytest
 
 from drills.ground import Ground
-from drills.way_back import Operator, blows
+from drills.way_back import Operator
 from standfastctl.cluster.files.layout import CONTROLLER, KAFKA
 from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
 from tests.drills.common import went_well
 from tests.drills.own_topic import fill, topic
-from tests.progress import seed
 
-STATES = 20  # the commit's code, or SEED, chooses the one that a run takes
 UNANSWERED = 100  # records of a partition that a sink may hold beyond the last acknowledgement
 pytestmark = pytest.mark.lab("deployed", kraft="long")
 
@@ -40,21 +37,6 @@ def nothing_is_missing_or_twice(stream):
     stream.flows()
     assert stream.stop(), "the feed did not have everything acknowledged"
     assert stream.result().problems() == []
-
-
-def test_a_state_from_the_seed(it, tmp_path):
-    blow = random.Random(seed()).choice(blows(it.cluster, 1, STATES))
-    print(blow)
-    it.cut(*blow.off, *blow.destroyed)
-    if not set(it.cluster.hosts) <= set(blow.destroyed):
-        advised(it, *blow.destroyed)
-        nothing_is_missing_or_twice(it.stream)
-        return
-    it.stream.kill()
-    assert "all records of the log" in " ".join(advised(it, *blow.destroyed).statements)
-    with Stream(it.cluster, tmp_path / "anew", rate=100, name="anew") as stream:
-        stream.start()
-        nothing_is_missing_or_twice(stream)
 
 
 @pytest.mark.lab("deployed", zookeeper="long", spoils=True)

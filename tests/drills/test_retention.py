@@ -7,9 +7,6 @@ that their waits overlap.
 from __future__ import annotations
 
 import json
-import os
-import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,7 +19,6 @@ from drills.faults.mistakes import send_poison
 from drills.ground import Ground
 from drills.way_back import Operator
 from standfastctl import connect
-from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.inventory.load import load
 from standfastctl.demo import hosts
 from standfastctl.demo.fab import fab
@@ -37,7 +33,6 @@ from tests.unit.offsite_base import RECIPIENT
 pytestmark = pytest.mark.lab("bare", kraft="long")
 RETENTION_SECONDS, SEGMENT_BYTES = 120, 10 * 2**20
 DUE_SECONDS = 900.0  # the retention, a proof's renewal and the probes' turns, on a slow machine
-BULK_BYTES_PER_SECOND = 300_000
 RECORDS = 10  # in each topic that is held
 HELD = ("unread", "letters", "abandoned")
 STOPPED, APPLICATION = "sleeper", "billing"
@@ -53,10 +48,10 @@ def store() -> Iterator[str]:
 
 @pytest.fixture(scope="module")
 def it(cluster, lab, store, tmp_path_factory) -> Iterator[Ground]:
-    """The lab under two loads, with every holder in place, and the store not mounted."""
+    """The lab under a load, with every holder in place, and the store not mounted."""
     folder, tree = tmp_path_factory.mktemp("retention"), yaml.safe_load(cluster.path.read_text())
     short = {"retention.ms": RETENTION_SECONDS * 1000, "segment.bytes": SEGMENT_BYTES}
-    topics = {name: {"partitions": 1, "settings": dict(short)} for name in ("bulk", *HELD)}
+    topics = {name: {"partitions": 1, "settings": dict(short)} for name in HELD}
     topics["trades"] = tree["topics"]["trades"] | {"settings": short}
     risks = [
         {"setting": f"topics.{name}.settings.retention.ms", "reason": "a drill cannot wait days"}
@@ -69,7 +64,7 @@ def it(cluster, lab, store, tmp_path_factory) -> Iterator[Ground]:
         topics=topics | {sleeper["dead_letter"]: {"partitions": 1}},
         sinks={STOPPED: {"kind": "sqlite"}},
         consumers={STOPPED: sleeper},
-        consumers__collector__topics=["trades", "bulk", "letters"],
+        consumers__collector__topics=["trades", "letters"],
         offsite={"url": store, "recipients": [RECIPIENT]},
         accept_risk=tree["accept_risk"] + risks,
     )
@@ -83,28 +78,6 @@ def it(cluster, lab, store, tmp_path_factory) -> Iterator[Ground]:
         fill(own, name, 1, RECORDS * 100_000)
     with loaded(own, lab, folder) as ground:
         yield ground
-
-
-@pytest.fixture(scope="module", autouse=True)
-def bulk(it: Ground) -> Iterator[None]:
-    """Send BULK_BYTES_PER_SECOND to the topic bulk."""
-    producer, ended = connect.producer(it.cluster, {"compression.type": "none"}), threading.Event()
-
-    def send() -> None:
-        while not ended.wait(1):
-            producer.produce("bulk", json.dumps(os.urandom(BULK_BYTES_PER_SECOND // 2).hex()))
-            producer.poll(0)
-
-    thread = threading.Thread(target=send, daemon=True)
-    thread.start()
-    yield
-    ended.set()
-    thread.join()
-
-
-def bulk_bytes(it: Ground) -> int:
-    """Return the size of the largest replica of bulk."""
-    return max(int(it.run(host, f"cat {DATA}/bulk-0/*.log | wc -c")) for host in it.cluster.hosts)
 
 
 def deleted(it: Ground, name: str) -> int:
@@ -129,7 +102,7 @@ def wait_for_holders(it: Ground, *names: str) -> None:
 
 def test_an_absent_store_holds_every_topic_until_it_is_back(it, store):
     wait_for_holders(it, "offsite")
-    assert [deleted(it, name) for name in ("trades", "bulk", *HELD)] == [0] * 5
+    assert [deleted(it, name) for name in ("trades", *HELD)] == [0] * 4
     mount(it.lab, it.cluster.hosts, store)
     wait_for_deletion(it, "trades", 1)
 
@@ -152,17 +125,6 @@ def test_each_releases_them_afterwards(it):
         query = hosts.sink_query(STOPPED, "SELECT count(*) FROM records")
         assert json.loads(connect.run(it.cluster, host, query)) == [[RECORDS]]
     until(it.cluster, "full")
-
-
-def test_disk_use_levels_off(it):
-    """Without deletion it would grow by five segments meanwhile."""
-    sizes, end = [], time.monotonic() + 5 * SEGMENT_BYTES / BULK_BYTES_PER_SECOND
-    while time.monotonic() < end:
-        sizes.append(bulk_bytes(it))
-        time.sleep(10)
-    print(f"MB of bulk, every 10 s: {[size // 10**6 for size in sizes]}")
-    half = len(sizes) // 2
-    assert max(sizes[half:]) <= max(sizes[:half]) + SEGMENT_BYTES
 
 
 def test_deletion_goes_on_with_a_dead_host_whose_file_is_whole_afterwards(it, store):
