@@ -4,7 +4,8 @@ Every half second the guardian asks the quorum which brokers are registered. Whi
 missing, it checks the missing ones directly. It also checks each registered broker until that has
 responded once since this host's broker started. One guardian runs on each host.
 
-On KRaft it also elects its own broker for a leaderless partition, if that loses no record.
+It names the dead hosts to this host's collectors. On KRaft it also fences a broker whose machine is
+silent, and elects its own broker for a leaderless partition, if that loses no record.
 """
 
 from __future__ import annotations
@@ -18,13 +19,14 @@ from typing import TYPE_CHECKING
 
 from standfast import textfile
 from standfast.common.metrics.text import publish, sample
-from standfast.common.servers import questions
+from standfast.common.servers import dead_hosts, questions
 from standfast.errors import UserError
 from standfast.supervision import HOUR, Sparing, Stop, Watchdog, alarm, notify, say
 from standfastd.ensemble import ensemble
 from standfastd.gate.older import is_local
 from standfastd.guardian.decide import BELIEF, dead, decide
 from standfastd.guardian.log import Log
+from standfastd.guardian.machines import Machines
 from standfastd.quorum.connect import checked, connect, of_both
 from standfastd.quorum.interface import PATIENCE, Action, Local, Quorum, Record, Sight, Unknown
 
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     import argparse
 
 EVERY = 0.5  # seconds between two looks
+HURRY = 0.1  # the same, while a broker seems to have died just now
 ANSWER = 0.6  # seconds for another broker's answer: one that lives needs 0.01
 TOO_LATE = 2.0  # seconds after which what a look showed is no ground for an action
 QUIET = 15.0  # seconds without a quorum that are not worth a line: it boots, or elects
@@ -43,7 +46,7 @@ class Config:
     flushes each record anyway. `started`: a file that each start of this host's broker rewrites.
     `shown`: a file that exists while a last stand lasts. The voters are in `zookeeper`, in
     `controllers`, or during a migration in both; this host's comes first, as it lives as long as
-    this host's broker does.
+    this host's broker does. `fence_early`: whether a silent machine may end its broker's session.
     """
 
     broker_id: int
@@ -56,6 +59,7 @@ class Config:
     shown: Path
     zookeeper: tuple[str, ...] = ()
     controllers: tuple[str, ...] = ()
+    fence_early: bool = True
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -102,6 +106,9 @@ class Guardian:
         self._looked = self._knew = time.monotonic()  # the last look, and the last whole turn
         self._start: int | None = None  # when this host's broker started (ns)
         self._met: frozenset[int] = frozenset()  # the brokers that answered since then
+        self._machines = Machines(config.brokers, (*config.zookeeper, *config.controllers))
+        self._dead: frozenset[int] = frozenset()  # as the collectors were told
+        self._hurried = False
         self._saying = Sparing(HOUR)
         self._log = Log(config.broker_id, config.journal)
         self._shown: Record | None = None
@@ -125,7 +132,8 @@ class Guardian:
             self._publish(informed=self._knew >= began)
             watchdog.ready()
             notify(f"WATCHDOG=1\nSTATUS={status}")
-            stop.wait(max(0.05, began + EVERY - time.monotonic()), watchdog, status)
+            every = HURRY if self._hurried else EVERY
+            stop.wait(max(0.05, began + every - time.monotonic()), watchdog, status)
 
     def _publish(self, informed: bool) -> None:
         lowered = len(self._shown.topics) if self._shown else 0
@@ -136,6 +144,9 @@ class Guardian:
     def turn(self) -> Action:
         """Look once, act on the decision, and return the action. Raises Unknown."""
         began, seen = self._look()
+        for number in seen.quiet & self._machines.silent() if self.config.fence_early else ():
+            if self.quorum.fence_early(number):
+                say(f"guardian: fenced broker {number}: its machine does not answer", 4)
         if seen.record is not None or any(dead([number], seen) for number in seen.silent):
             seen = self.quorum.whole(seen)
             if time.monotonic() - began > TOO_LATE:
@@ -161,21 +172,36 @@ class Guardian:
         """
         began = time.monotonic()
         before, self._silent = self._silent, {}
+        self._hurried = False
         if began - self._looked > EVERY + 2 * PATIENCE:
             before = {}  # it stood still itself: what was before proves nothing
-        seen = self.quorum.look()
+        with self._machines.watched_if_slow(self._others):
+            seen = self.quorum.look()
         missing = self._others - seen.registered
+        gone = self._silent_machines(missing, self._others & seen.quiet)
         if len(missing) < 2:
             missing = frozenset()  # the others have two copies of everything
-        silent = missing - self._meet(missing, self._others & seen.registered)
-        self._silent = {number: before.get(number, began) for number in silent}
+        silent = missing - self._meet(missing - gone, (self._others & seen.registered) - gone)
+        # A machine's silence counts from before its broker's session ends.
+        self._silent = {number: before.get(number, began) for number in silent | gone}
         self._show(seen.record)
         self._looked = now = time.monotonic()
         # Where an operator narrowed the ensemble the others are off: they are not waited for.
         narrowed = _written(ensemble.Places().narrowed / ensemble.RECORD) is not None
         met = self._others if narrowed else self._met
-        seconds = {number: now - since for number, since in self._silent.items()}
+        seconds = {number: now - self._silent[number] for number in silent}
+        self._hurried |= any(of < BELIEF for of in seconds.values())
         return began, replace(seen, silent=seconds, met=met)
+
+    def _silent_machines(self, missing: frozenset[int], quiet: frozenset[int]) -> frozenset[int]:
+        """Watch these brokers' machines, and return the silent ones. Publishes the dead hosts."""
+        self._machines.watch(missing | quiet)
+        gone = self._machines.silent()
+        self._hurried = bool((quiet | (missing - gone)) - self._machines.answering())
+        if missing & gone != self._dead:
+            self._dead = missing & gone
+            dead_hosts.publish(self.config.brokers[number] for number in sorted(self._dead))
+        return gone
 
     def _meet(self, missing: frozenset[int], registered: frozenset[int]) -> frozenset[int]:
         """Ask the missing brokers, and the registered ones not met since this broker started.

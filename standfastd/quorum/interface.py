@@ -71,6 +71,7 @@ class Sight:
     answers, the seconds for which every look has shown that; a single missing broker is neither
     asked nor listed. `met`: the brokers that have answered since this one started. `record`: of a
     last stand. `topics`: every topic; read only while there is a record or a dead broker.
+    `quiet`: the registered brokers that the quorum has not heard from lately, if it can tell.
     """
 
     registered: frozenset[int]
@@ -78,6 +79,7 @@ class Sight:
     met: frozenset[int] = frozenset()
     record: Record | None = None
     topics: Mapping[str, Topic] = field(default_factory=dict)
+    quiet: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -154,6 +156,11 @@ class Quorum(Protocol):
 
     def apply(self, action: Action) -> None:
         """Make an action's changes. No topic is ever lowered without its entry in the record."""
+
+    def fence_early(self, broker: int) -> bool:
+        """After a look, end the session of a quiet broker whose machine is silent, if a mistake
+        would cost no more than a change of leaders. Returns whether it did.
+        """
 
     def elect(self) -> Action | None:
         """After a look, take the next step of electing the guardian's own broker where Kafka waits

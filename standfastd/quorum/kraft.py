@@ -48,6 +48,8 @@ SLOW = 5.0  # seconds for one answer to a gate or a rescue
 WHOLE = 60.0  # seconds for a snapshot and the log behind it
 KNOCK = 0.5  # seconds for another broker's machine to accept or refuse a connection
 SAVE = 60.0  # seconds between two checkpoints; the log has what came since
+QUIET = 0.7  # seconds without a fetch of the metadata log; the controller holds an idle one for 0.5
+FENCE_AGAIN = 300.0  # seconds before the same broker process is fenced early once more
 CHUNK = 200  # topics in one request
 
 Changes = dict[tuple[int, str], dict[str, str | None]]
@@ -68,6 +70,7 @@ class KRaftQuorum:
         self._open(None if local and image and kept.outdated(image) else image)
         self._read_at = self._saved = -SAVE  # monotonic
         self._left = False  # whether `cut` has fenced this host's broker since the last read
+        self._fenced_early: dict[int, tuple[int, float]] = {}  # by broker: its epoch, and when
 
     def _open(self, image: Image | None) -> None:
         self._image = image or Image(default_min_isr=self._local.min_isr if self._local else 1)
@@ -95,7 +98,30 @@ class KRaftQuorum:
         with _asking():
             image = self._read(PATIENCE)
             found = notes.last_stand(image.notes)
-        return Sight(frozenset(_live(image)), record=Record(**found) if found else None)
+        record = Record(**found) if found else None
+        return Sight(frozenset(_live(image)), record=record, quiet=self._quiet())
+
+    def _quiet(self) -> frozenset[int]:
+        ago = self._controllers.state.fetched_ago  # a new controller has heard from nobody
+        return frozenset(n for n in _live(self._image) if ago.get(n, QUIET) >= QUIET)
+
+    def fence_early(self, broker: int) -> bool:
+        """Only while every other broker is well, and each ISR has another member. The next
+        heartbeat of a live broker undoes it.
+        """
+        brokers, now = self._image.brokers, time.monotonic()
+        unwell = any(of.fenced or of.in_controlled_shutdown for of in brokers.values())
+        if unwell or self._quiet() != {broker} or now - self._read_at > FRESH:
+            return False
+        epoch, at = self._fenced_early.get(broker, (None, 0.0))
+        if epoch == brokers[broker].epoch and now - at < FENCE_AGAIN:
+            return False
+        topics = self._image.topics.values()
+        if any(of.isr == (broker,) for topic in topics for of in topic.partitions.values()):
+            return False
+        self._fenced_early[broker] = brokers[broker].epoch, now
+        with _asking():
+            return self._fence(broker, PATIENCE)
 
     def whole(self, seen: Sight) -> Sight:
         with _asking():

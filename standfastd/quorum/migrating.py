@@ -97,6 +97,10 @@ class MigratingQuorum:
     def apply(self, action: Action) -> None:
         self._rules.apply(action)
 
+    def fence_early(self, broker: int) -> bool:
+        """Never: its brokers have a session with both."""
+        return False
+
     def elect(self) -> Action | None:
         return self._rules.elect()
 

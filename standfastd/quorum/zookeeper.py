@@ -63,6 +63,10 @@ class ZooKeeperQuorum:
     def apply(self, action: Action) -> None:
         self._registry.apply(action)
 
+    def fence_early(self, broker: int) -> bool:
+        """Never: a live broker whose registration is deleted does not renew it."""
+        return False
+
     def elect(self) -> Action | None:
         """No ISR shrinks before a broker runs, so the start gates have seen to it."""
         return None

@@ -80,6 +80,12 @@ standfastd/quorum/elector.py:
 standfastd/quorum/kraft.py:
   tests: [standfastd/quorum/test_kraft, standfastd/gate/test_broker_kraft, standfastd/guardian/test_world]
   without:
+    - why: Only one broker is fenced early, and only while the controller hears the others.
+      text: if unwell or self._quiet() != {broker} or
+      becomes: if
+    - why: The last member of an ISR is not fenced early.
+      text: if any(of.isr == (broker,) for topic
+      becomes: if any(False for topic
     - why: A broker that listens is not fenced.
       text: if reason := deregister.may_live(address)
       becomes: if reason := ""

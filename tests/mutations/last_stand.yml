@@ -6,6 +6,9 @@ standfastd/guardian/guardian.py:
     - why: A broker that answers is not dead, though it is not registered.
       text: answering = self._ask(missing | (registered - self._met))
       becomes: answering = frozenset[int]()
+    - why: A paused JVM keeps its broker's session.
+      text: seen.quiet & self._machines.silent() if
+      becomes: seen.quiet if
     - why: The others are asked, not the guardian's own broker.
       text: self._others = frozenset(config.brokers) - {config.broker_id}
       becomes: self._others = frozenset(config.brokers)

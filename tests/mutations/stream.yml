@@ -48,15 +48,19 @@ consumers/standfast/feed/sender.py:
       text: if size > self._limit
       becomes: if False
 
-consumers/standfast/feed/cut_off.py:
+consumers/standfast/common/servers/connections.py:
   tests: [standfast/feed/test_cut_off]
   without:
     - why: A feed leaves a broker that is cut off from the others.
       text: held.shutdown(socket.SHUT_RDWR)
       becomes: pass
+
+consumers/standfast/feed/cut_off.py:
+  tests: [standfast/feed/test_cut_off]
+  without:
     - why: A broker that has just started disowns no other.
-      text: ' if answer.brokers]'
-      becomes: ']'
+      text: ' if alive else ():'
+      becomes: ':'
 
 consumers/standfast/feed/holdback.py:
   tests: [standfast/feed/test_holdback]

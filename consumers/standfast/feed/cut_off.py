@@ -1,91 +1,107 @@
-"""Get a producer away from a broker that clients reach, and the other brokers do not.
+"""Get a producer away from a broker that the cluster counts as dead.
 
-Such a broker acknowledges nothing, and still names itself the leader. librdkafka asks the broker
-that it used last, so a producer with no other leader to talk to never hears of the new one. It asks
-another broker only when it has no connection, and has no call that closes one. So the socket is
-shut down under it. A new producer would do too, but could store the batch in flight twice.
+librdkafka sends nothing to a new leader while a request to the old one is open, and a machine that
+died closes no connection. A broker that only clients reach even names itself the leader for ever.
+So the socket is shut down under the producer. A new producer would do too, but could store the
+batch in flight twice.
 """
 
 from __future__ import annotations
 
-import os
-import socket
+import json
 import threading
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from standfast import clients
+from standfast.common.protocol import requests
 from standfast.common.servers import questions
+from standfast.common.servers.connections import drop
 from standfast.errors import UserError
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
-STALL_SECONDS = 5.0  # without an acknowledgement before the brokers are asked, and asked again
+STALL_SECONDS = 0.5  # for which the oldest record waits, beyond linger.ms, before brokers are asked
+ASK_SECONDS = 0.1  # between two questions to a broker; ten times that after HURRY_SECONDS
+HURRY_SECONDS = 10.0
+AGAIN_SECONDS = 5.0  # between two drops of one broker
 ANSWER_SECONDS = 3.0
 
 
 class CutOff:
-    """Watches a producer's progress, and drops the connections to a broker that is cut off."""
+    """Watches a producer's progress. While a record waits too long, a thread for each broker asks
+    it which brokers live, and drops the connections to one that is missing in the answer.
+    """
 
-    def __init__(self, bootstrap: Sequence[str]) -> None:
-        self._bootstrap = bootstrap
-        self._since: float | None = None
-        self._asking = threading.Thread()
+    def __init__(
+        self, bootstrap: Sequence[str], settings: Mapping[str, str], waiting: Collection[int]
+    ) -> None:
+        """`waiting` always has the unanswered records, the oldest first."""
+        self._bootstrap, self._waiting, self._patience = bootstrap, waiting, STALL_SECONDS
+        with suppress(ValueError):  # the library judges its settings
+            self._patience += float(settings.get("linger.ms", 0)) / 1000
+        self.statistics = ""  # librdkafka's latest, which name the brokers that it knows
+        self._oldest: int | None = None
+        self._since = self._looked = 0.0
+        self._lock = threading.Lock()
+        self._known: set[str] = set()  # the brokers that were alive at some time
+        self._threads: dict[str, threading.Thread] = {}
+        # The connections outlast a stall: a slow cluster is spared a handshake for each batch.
+        self._kept: dict[str, questions.Kept] = {}
+        self._dropped: dict[str, float] = {}  # when, by broker
+        self._closed = False
 
-    def look(self, waiting: bool) -> None:
-        """Note whether records wait, and none was acknowledged since the last call. Never waits."""
-        if not waiting:
-            self._since = None
-        elif self._since is None:
-            self._since = time.monotonic()
-        elif time.monotonic() - self._since >= STALL_SECONDS and not self._asking.is_alive():
-            self._since = None
-            self._asking = threading.Thread(target=self._leave, name="cut-off", daemon=True)
-            with suppress(RuntimeError):  # no thread to be had: the sender must go on
-                self._asking.start()
+    def look(self) -> None:
+        """Note the progress, and begin to ask if there is none. Never waits."""
+        now = time.monotonic()
+        if self._oldest not in self._waiting:
+            with suppress(RuntimeError):  # another thread has added a record just now
+                self._since, self._oldest = now, next(iter(self._waiting), None)
+        elif self._stalled() and now - self._looked >= ASK_SECONDS:
+            self._looked, statistics, self.statistics = now, self.statistics, ""
+            brokers = json.loads(statistics)["brokers"].values() if statistics else ()
+            self._known.update([of["nodename"] for of in brokers if of["source"] == "learned"])
+            for broker in self._known.union(self._bootstrap):
+                if not (broker in self._threads and self._threads[broker].is_alive()):
+                    thread = threading.Thread(target=self._ask, args=(broker,), daemon=True)
+                    self._threads[broker] = thread
+                    with suppress(RuntimeError):  # no thread to be had: the sender must go on
+                        thread.start()
 
-    def _leave(self) -> None:
-        # No such name just now, an unreadable identity, or Python exits and refuses threads.
-        with suppress(OSError, UserError, RuntimeError):
-            for broker in disowned(self._bootstrap):
-                if drop(broker):
-                    what = "no acknowledgements, and another broker counts %s as dead: reconnecting"
-                    clients.log("feed").warning(what, broker)
+    def close(self) -> None:
+        self._closed = True
+        for kept in self._kept.copy().values():
+            kept.close()
 
+    def _stalled(self) -> bool:
+        waits = self._oldest in self._waiting and not self._closed
+        return waits and time.monotonic() - self._since >= self._patience
 
-def disowned(bootstrap: Sequence[str]) -> set[str]:
-    """Return the brokers ("host:port") that one broker lists as alive, and another does not."""
-
-    def lists(brokers: Collection[str]) -> list[set[str]]:
-        answers = questions.each(questions.kafka_metadata, {b: b for b in brokers}, ANSWER_SECONDS)
-        # A broker that has just started lists nobody.
-        return [set(answer.brokers.values()) for answer in answers.values() if answer.brokers]
-
-    seen = lists(bootstrap)
-    seen += lists(set[str]().union(*seen).difference(bootstrap))
-    return {broker for one in seen for other in seen for broker in one - other}
-
-
-def drop(broker: str) -> bool:
-    """Shut down this process's connections to "host:port". Returns whether there was one."""
-    host, _, port = broker.rpartition(":")
-    peers = {found[4][:2] for found in socket.getaddrinfo(host.strip("[]"), port)}
-    dropped = False
-    for number in os.listdir("/proc/self/fd"):  # noqa: PTH208 - numbers, not paths
-        with suppress(OSError):  # no socket, or closed meanwhile
-            # Borrowed: closing even a copy of a file's descriptor would release its locks. With
-            # SOCK_NONBLOCK, Python leaves the socket's mode alone.
-            borrowed = socket.socket(
-                type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK, fileno=int(number)
-            )
+    def _ask(self, broker: str) -> None:
+        kept = self._kept.setdefault(broker, questions.Kept())
+        while self._stalled():
+            pause = ASK_SECONDS
             try:
-                if borrowed.getpeername()[:2] in peers:
-                    with borrowed.dup() as held:  # the number may be another socket's by now
-                        if held.getpeername()[:2] in peers:
-                            held.shutdown(socket.SHUT_RDWR)
-                            dropped = True
-            finally:
-                borrowed.detach()
-    return dropped
+                answer = kept.kafka_answer(broker, requests.metadata(False), ANSWER_SECONDS)
+                self._take(set(questions.parse_metadata(answer)[0].brokers.values()))
+            except (OSError, UserError):  # also no such name just now, or an unreadable identity
+                pause *= 3
+            if self._closed:
+                kept.close()
+            time.sleep(pause if time.monotonic() - self._since < HURRY_SECONDS else 10 * pause)
+
+    def _take(self, alive: set[str]) -> None:
+        with self._lock:
+            self._known |= alive
+            for broker in self._known - alive if alive else ():  # one that has just started: none
+                now = time.monotonic()
+                if now - self._dropped.get(broker, -AGAIN_SECONDS) >= AGAIN_SECONDS:
+                    self._dropped[broker] = now
+                    with suppress(OSError):  # its name is gone too
+                        if drop(broker):
+                            what = (
+                                "no acknowledgement, and a broker counts %s as dead: reconnecting"
+                            )
+                            clients.log("feed").warning(what, broker)

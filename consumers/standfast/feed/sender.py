@@ -126,7 +126,7 @@ class Sender:
         self._broken = False  # the producer has stopped
         self._lock = threading.Lock()  # held while a record is handed to the producer
         self._held = Holdback(settings.get("partitioner", "consistent_random"))
-        self._cut_off = CutOff(bootstrap)
+        self._cut_off = CutOff(bootstrap, settings, self._flying)
         self._leaders = StaleLeaders(topic)
         self._producer = self._new_producer()
         self._partitions = 0  # as `_survey` found it
@@ -240,10 +240,11 @@ class Sender:
             reports, self._reports = self._reports, []
             self._served.notify_all()
         batch = Acknowledged(reports) if reports else None
-        self._cut_off.look(bool(self._flying) and not reports)
+        self._cut_off.look()
         if self._statistics:
+            self._cut_off.statistics = statistics = self._statistics.pop()
             oldest = min(self._flying.copy(), default=None)
-            self._leaders.look(self._producer, self._statistics.pop(), oldest)
+            self._leaders.look(self._producer, statistics, oldest)
         if self._leaders.found and not self._broken:
             clients.log("feed").warning("a new producer is made: %s", self._leaders.found)
             self._stopped(0.0)
@@ -281,6 +282,7 @@ class Sender:
     def close(self) -> None:
         """Take no more records, and end the producer. `serve` and `resend` must have ended."""
         self._stopped(0.0)
+        self._cut_off.close()
         if self._lock.acquire(blocking=False):  # else a `send` is still using it
             vars(self).pop("_producer", None)
             self._lock.release()

@@ -413,8 +413,8 @@ class _Renderer:
         return self.set_of(
             "guardian", "kafka", "guardian.toml", "standfast-guardian.service",
             machine=machine, quorums=self.asked(machine, both=bool(self.cluster.beside)),
-            min_isr=_min_isr(rows),
-            flush=_flushes(rows),
+            min_isr=_min_isr(rows), flush=_flushes(rows),
+            fence_early="broker.session.timeout.ms" not in self.cluster.kafka.settings,
         )  # fmt: skip
 
     def offsite(self, machine: Host) -> FileSet:

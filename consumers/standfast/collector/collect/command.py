@@ -12,6 +12,7 @@ from standfast.collector.collect.collector import Collector
 from standfast.collector.collect.config import Config, load
 from standfast.collector.collect.handling import HandlingCollector
 from standfast.collector.collect.loading import load_handler
+from standfast.collector.collect.takeover import Takeover
 from standfast.common.program.hold import Hold
 from standfast.errors import UserError
 from standfast.supervision import Starts, Stop, Watchdog, say
@@ -48,6 +49,7 @@ def run(args: argparse.Namespace) -> int:
     leave_for_other_topics(config, stop, watchdog, 2 * session)
     if not stop:
         strangers.watch(config.bootstrap, config.group, config.name)
+        Takeover(config).start()
         collector: Collector
         if handler:
             stop.not_in_children()

@@ -199,8 +199,9 @@ def _state(address: str, described: Values, fetched: Values) -> QuorumState:
         return QuorumState(None if resigned or known["id"] < 0 else known["id"], known["epoch"])
     if quorum["error"]:
         raise Declined(quorum["error"])
-    replicas = quorum["voters"] + quorum["observers"]
-    now = max(of["fetched"] for of in replicas)  # the leader gives its clock as its own last fetch
+    # A broker with a new disk is listed twice for a while: its later fetch counts.
+    replicas = sorted(quorum["voters"] + quorum["observers"], key=lambda of: of["fetched"])
+    now = replicas[-1]["fetched"]  # the leader gives its clock as its own last fetch
     return QuorumState(
         quorum["leader"],
         quorum["epoch"],

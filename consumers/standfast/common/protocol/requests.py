@@ -40,6 +40,7 @@ class Api(IntEnum):
     OFFSET_COMMIT = 8
     OFFSET_FETCH = 9
     FIND_COORDINATOR = 10
+    LEAVE_GROUP = 13
     DESCRIBE_GROUPS = 15
     LIST_GROUPS = 16
     API_VERSIONS = 18
@@ -162,6 +163,11 @@ def find_transaction_coordinator(transactional_id: str) -> Request:
 def describe_groups(group: str) -> Request:
     """One group, without its authorized operations."""
     return Request(Api.DESCRIBE_GROUPS, 4, _array([_text(group)]) + FALSE)
+
+
+def leave_group(group: str, instance: str) -> Request:
+    """Remove a static member, whatever its member id."""
+    return Request(Api.LEAVE_GROUP, 3, _text(group) + _array([_text("") + _text(instance)]))
 
 
 def list_groups() -> Request:

@@ -44,6 +44,17 @@ def members(bootstrap: Sequence[str], group: str) -> list[Member]:
     return [_member(found) for _ in range(found.number("i"))]
 
 
+def remove(bootstrap: Sequence[str], group: str, instance: str) -> None:
+    """Remove a static member from its group, if it is still in it. Raises OSError."""
+    at = group_offsets.coordinator(group, bootstrap, ANSWER_SECONDS * len(bootstrap))
+    found = Answer(
+        questions.kafka_answer(at, requests.leave_group(group, instance), ANSWER_SECONDS)
+    )
+    found.number("i")  # throttled for
+    if error := found.number("h"):
+        raise ConnectionError(f"{instance} cannot be removed from its group: error {error}")
+
+
 def groups(brokers: Sequence[str]) -> list[str]:
     """Return every group's name. Raises OSError unless all `brokers` give a valid answer."""
     names: set[str] = set()

@@ -175,6 +175,12 @@ class Kept:
         self._open[address] = sock
         return answer
 
+    def close(self) -> None:
+        """Close the idle connections. Any thread may call this."""
+        with suppress(KeyError):
+            while True:
+                self._open.popitem()[1].close()
+
 
 def parse_metadata(answer: bytes) -> tuple[Metadata, dict[str, Partition]]:
     """Parse a Metadata response (version 1, without its leading size) into the cluster's metadata

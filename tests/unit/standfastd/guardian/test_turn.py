@@ -7,7 +7,7 @@ import socketserver
 import struct
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -17,6 +17,7 @@ import pytest
 
 from standfast import supervision
 from standfast.common.protocol.answer import CORRELATION
+from standfast.common.servers import dead_hosts
 from standfastd.ensemble import ensemble
 from standfastd.guardian import guardian, log
 from standfastd.guardian.decide import ALONE, BELIEF
@@ -41,6 +42,10 @@ class Place:
     folder: Path
     registered: frozenset[int] = frozenset({ME})
     answering: frozenset[int] = frozenset()
+    quiet: frozenset[int] = frozenset()
+    off: frozenset[int] = frozenset()  # whose machines are silent
+    watched: frozenset[int] = frozenset()
+    fenced: list[int] = field(default_factory=list)
     record: Record | None = None
     topics: dict[str, Topic] = field(default_factory=lambda: WHOLE)
     flush: bool = True
@@ -63,16 +68,23 @@ class Place:
         it = Guardian(Config(ME, addresses, 2, self.flush, *paths), None)
         it._met = frozenset({1, 2} if met else ())
         it._ask = lambda brokers: self.answering & brokers  # type: ignore[method-assign]
+        it._machines = SimpleNamespace(
+            watch=lambda suspects: setattr(self, "watched", frozenset(suspects)),
+            watched_if_slow=nullcontext,
+            silent=lambda: self.watched & self.off,
+            answering=lambda: self.watched - self.off,
+        )
         it.quorum = SimpleNamespace(
             title="it", elect=lambda: None, look=self._look, whole=self._whole, apply=self._apply
         )  # type: ignore[assignment]
+        it.quorum.fence_early = self.fenced.append
         return it
 
     def _look(self) -> Sight:
         if self.unknown:
             raise Unknown("no quorum")
         self.clock += self.look_takes.pop(0) if self.look_takes else 0.0
-        return Sight(self.registered, record=self.record)
+        return Sight(self.registered, record=self.record, quiet=self.quiet)
 
     def _whole(self, seen: Sight) -> Sight:
         self.reads += 1
@@ -218,7 +230,7 @@ class Turns:
         return self.left == 0
 
     def wait(self, seconds: float, _watchdog: object, _status: str) -> None:
-        self.place.clock += seconds
+        self.place.clock += max(seconds, EVERY)
         self.left -= 1
 
 
@@ -420,6 +432,56 @@ def test_nobody_is_waited_for_where_an_operator_narrowed_the_ensemble(
     monkeypatch.setattr(ensemble, "Places", lambda: places)
     (place.folder / ensemble.RECORD).touch()
     assert place.turns(place.start(met=False), 2.0) == ["nothing"] * 3 + ["lower"]
+
+
+@pytest.mark.parametrize(
+    ("quiet", "off", "allowed", "fenced"),
+    [({1}, {1}, True, [1]), ({1}, (), True, []), ((), {1}, True, []), ({1}, {1}, False, [])],
+    ids=["dead", "its JVM pauses", "only this host is cut off from it", "a session is set"],
+)
+def test_a_broker_is_fenced_early_only_if_the_controller_and_its_kernel_agree(
+    place, quiet, off, allowed, fenced
+):
+    place.registered, place.quiet, place.off = frozenset(ALL), frozenset(quiet), frozenset(off)
+    it = place.start()
+    it.config = replace(it.config, fence_early=allowed)
+    it.turn()
+    assert place.fenced == fenced
+
+
+@pytest.mark.parametrize(("off", "waits"), [({1, 2}, 0), ({1}, 3)], ids=["dead", "hung"])
+def test_a_machines_silence_counts_from_before_its_session_ends(place, off, waits):
+    place.registered, place.quiet, place.off = frozenset({2, ME}), frozenset({2}), frozenset(off)
+    it = place.start()
+    assert set(place.turns(it, 4.0)) == {"nothing"}, "it has a session"
+    place.registered, place.quiet = frozenset({ME}), frozenset()
+    assert place.turns(it, 2.0).index("lower") == waits
+
+
+def test_a_host_is_named_dead_while_it_has_no_session_and_its_machine_is_silent(place, monkeypatch):
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(place.folder))
+    monkeypatch.setattr(dead_hosts, "FILE", place.folder / dead_hosts.FILE.name)
+    it, named = place.start(), []
+    for registered, off in ((ALL, {1}), ({2, ME}, ()), ({2, ME}, {1}), ({2, ME}, ())):
+        place.registered, place.off = frozenset(registered), frozenset(off)
+        place.quiet = place.registered & place.off
+        it.turn()
+        named.append(dead_hosts.read())
+    assert named == [set(), set(), {"1:1"}, set()]
+
+
+def test_it_looks_more_often_only_while_a_death_is_undecided(place):
+    it, hurried = place.start(), []
+    for registered, quiet, off in (
+        (ALL, (), ()),
+        (ALL, {1}, ()),
+        (ALL, {1}, {1}),
+        ({2, ME}, (), {1}),
+    ):
+        place.registered, place.quiet, place.off = map(frozenset, (registered, quiet, off))
+        it.turn()
+        hurried.append(it._hurried)
+    assert hurried == [False, False, True, False]
 
 
 def test_another_that_answers_is_not_dead(tmp_path: Path) -> None:

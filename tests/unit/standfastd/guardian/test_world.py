@@ -7,7 +7,7 @@ versions to refuse a stale write by, so there a write may also arrive any time l
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -134,6 +134,7 @@ class Host:
         config = Config(self.number, dict.fromkeys(self.world.hosts, ""), 2, True, *[nowhere] * 4)
         it: Any = Guardian(config, self.world.store.quorum())
         it._ask = lambda brokers: brokers.intersection(self.world.on)
+        it._machines.watch, it._machines.watched_if_slow = lambda _: None, nullcontext
         it._show = it._log.take = lambda *_: None
         apply = it.quorum.apply
         it.quorum.apply = lambda action: self.world.applies(self, action, apply)

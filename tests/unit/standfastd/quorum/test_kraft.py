@@ -101,6 +101,49 @@ def fail() -> None:
     raise TimeoutError("timed out")
 
 
+# --- a silent machine ---
+
+
+def fenced_early(site, broker=1, **fetched_ago):
+    ago = {1: 1.3, 2: 0.4, 3: 0.1} | {int(name[1]): of for name, of in fetched_ago.items()}
+    site.kafka.state = site.kafka.state._replace(fetched_ago=ago)
+    site.guardians[3].look()
+    return site.guardians[3].fence_early(broker)
+
+
+def test_a_quiet_broker_is_fenced_early_and_the_next_replica_leads(site):
+    assert fenced_early(site)
+    assert site.kafka.partition()[1:3] == ((2, 3), 2)
+
+
+def test_a_broker_that_the_controller_hears_is_not_fenced_early(site):
+    assert not fenced_early(site, b1=0.5)
+    assert site.kafka.asked == []
+
+
+def test_a_second_broker_keeps_its_whole_session(site):
+    assert not fenced_early(site, b2=1.3), "two are quiet: the controller may be the one cut off"
+    site.kafka.fence(2)
+    assert not fenced_early(site)
+    assert site.kafka.asked == []
+
+
+def test_the_last_member_of_an_isr_keeps_its_whole_session(site):
+    site.kafka.change(isr=[1])
+    assert not fenced_early(site)
+    assert site.leader == 1
+
+
+def test_a_broker_that_came_back_is_not_fenced_early_again_for_minutes(site):
+    assert fenced_early(site)
+    site.kafka.unfence(1)
+    assert not fenced_early(site)
+    site.clock.now += kraft.FENCE_AGAIN
+    assert fenced_early(site)
+    site.kafka.start(1)
+    assert fenced_early(site), "another process"
+
+
 # --- elections ---
 
 
