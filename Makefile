@@ -12,7 +12,7 @@ OR_SLOW := || [ $$? = 3 ]
 .DEFAULT_GOAL := help
 .PHONY: help setup tools control names dist lab-up lab-down lab-status lab-alone servers preflight deploy verify demo test test-lab \
   release-check test-long test-long-report check push pages quiet five drills unit mutations lint audit-deps parts clean \
-  bench bench-against bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-rest bench-deploy bench-failover bench-growth bench-stand-ins
+  bench bench-against bench-intake bench-spool bench-store bench-handler bench-offsite bench-metrics bench-rest bench-deploy bench-failover bench-steady bench-growth bench-stand-ins
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1\t/' | expand -t 14
@@ -187,6 +187,10 @@ bench-deploy: setup dist build/ansible/.whole ## a first deploy, a second and a 
 
 bench-failover: setup dist ## each rung 20 times: ZooKeeper, KRaft, no TLS, Kafka's defaults; WITH=--help
 	@$(VENV)python -m bench.failover $(WITH)
+
+bench-steady: setup dist ## is a live broker fenced on KRaft: by a pause, in a boot, in an hour at full load? WITH="--minutes 10"
+	@sh setup.sh vde
+	@$(VENV)python -m bench.steady $(WITH)
 
 bench-growth: setup dist ## the commands' time and memory by hosts, partitions, topics and records; WITH="--hosts 3 6"
 	@$(VENV)python -m bench.growth $(WITH)

@@ -33,7 +33,7 @@ def main() -> int:
     sites[args.commit].of_commit(args.commit)
     if args.sink == "postgresql":
         for site in sites.values():
-            _use_postgresql(site)
+            site.use_postgresql()
     found: Rounds = {}
     with ExitStack() as labs:
         for site in sites.values():
@@ -51,15 +51,6 @@ def main() -> int:
             found[name]["idle, % of a core"] = [round(percent, 2)]
         contest.publish(f"against-{args.sink}", found, against=args.commit)
     return 0
-
-
-def _use_postgresql(site: Site) -> None:
-    address = site.cluster.hosts["kafka1"].address.rpartition(".")[0] + ".21"
-    sink = {"kind": "postgresql", "host": address, "database": "standfast", "user": "standfast"}
-    sink["password_file"] = f"{site.folder}/postgresql.password"
-    if (site.checkout / "standfastctl/lab/certificate.py").exists():
-        sink["authority"] = f"{site.folder}/postgresql.pem"
-    site.change(databases={"db1": {"address": address}}, sinks={"local": sink})
 
 
 def _produce(site: Site) -> Figures:

@@ -33,6 +33,8 @@ def main() -> int:
     older = {f"{of}, {args.before}": of for of in (OURS, KRAFT) if args.before and of in chosen}
     names = sorted([*older, *chosen], key=lambda name: older.get(name, name) == KRAFT)
     sites = {name: _site(n, older.get(name, name), args.session) for n, name in enumerate(names)}
+    for site in sites.values() if args.sink == "postgresql" else ():
+        site.use_postgresql()
     found: dict[str, Rounds] = defaultdict(dict)
     with ExitStack() as labs:
         for number in range(args.rounds):
@@ -63,6 +65,7 @@ def _parsed() -> argparse.Namespace:
     add("--others", type=count, default=5, help="those of each other contestant")
     more = "kill the machine of KRaft's active controller until it has died so often in all"
     add("--deaths", type=count, default=0, help=more)
+    add("--sink", choices=("postgresql", "sqlite"), default="postgresql")
     add("--session", type=count, metavar="MS", help="try this broker session; printed, not kept")
     add("--before", metavar="COMMIT", help="each mode of that commit too; printed, not kept")
     return parser.parse_args()

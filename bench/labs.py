@@ -84,6 +84,15 @@ class Site:
         more = int(old.get("queued.max.requests", 500)) + 1
         self.change(kafka={"settings": {**old, "queued.max.requests": more}})
 
+    def use_postgresql(self) -> None:
+        """Let the collectors share the partitions, and store them on a database's machine."""
+        address = self.cluster.hosts["kafka1"].address.rpartition(".")[0] + ".21"
+        sink = {"kind": "postgresql", "host": address, "database": "standfast", "user": "standfast"}
+        sink["password_file"] = f"{self.folder}/postgresql.password"
+        if (self.checkout / "standfastctl/lab/certificate.py").exists():
+            sink["authority"] = f"{self.folder}/postgresql.pem"
+        self.change(databases={"db1": {"address": address}}, sinks={"local": sink})
+
     @contextmanager
     def bare(self, java: bool = False) -> Iterator[Site]:
         """New machines for the block, whose Java has both compilers as in production; with `java`

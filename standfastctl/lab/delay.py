@@ -2,8 +2,8 @@
 
 What the control node sends to a host is routed into a tap device. VDE's wirefilter holds each
 frame for the whole delay, and hands it to the bridge through a second tap. The answers come back
-directly. So no address moves and open connections survive, and neither the traffic between the
-hosts nor their package downloads are delayed.
+directly. So no address moves and open connections survive, and the hosts' package downloads are
+not delayed. Nor is the traffic between the hosts, until `include_hosts`.
 """
 
 import json
@@ -61,13 +61,27 @@ def apply(plan: Plan, milliseconds: int) -> None:
     network.ip(lab, *lines, f"rule add iif lo lookup {TABLE}")  # lo: not what is forwarded
 
 
+def include_hosts(plan: Plan) -> None:
+    """After `apply`, delay what the hosts send to each other too: their round trip grows by twice
+    the delay. A host's boot undoes its part.
+    """
+    lab, rule = plan.title, f"iif bridge lookup {TABLE}"
+    network.ip(lab, f"rule delete {rule}", check=False)
+    network.ip(lab, f"rule add {rule}")
+    for machine in plan.machines:
+        others = (other.address for other in plan.machines if other != machine)
+        routes = (f"route replace {address} via {plan.controller}" for address in others)
+        network.ip(plan.title_of(machine.name), *routes)
+
+
 def remove(plan: Plan) -> None:
     """Remove the delay, or what an interrupted command left of it."""
     lab, folder = plan.title, _folder(plan)
     if not folder.exists():
         return
     if network.exists(lab):
-        network.ip(lab, f"rule delete iif lo lookup {TABLE}", check=False)
+        for link in ("lo", "bridge"):
+            network.ip(lab, f"rule delete iif {link} lookup {TABLE}", check=False)
         alive = network.inhabitants(lab)
         for file in folder.glob("*.pid"):
             pid = file.read_text().strip()
