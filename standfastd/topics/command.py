@@ -72,6 +72,7 @@ EACH = 0.1  # seconds added to the deadline for each partition and each grant
 PASSING = {
     KafkaError._TIMED_OUT,
     KafkaError._TRANSPORT,
+    KafkaError._DESTROY_BROKER,  # the broker that was asked has left the metadata
     KafkaError.REQUEST_TIMED_OUT,
     KafkaError.NOT_CONTROLLER,
     KafkaError.UNKNOWN_TOPIC_OR_PART,  # not every broker knows a new topic yet

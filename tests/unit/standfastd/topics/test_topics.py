@@ -211,11 +211,12 @@ def test_a_cluster_that_stays_unavailable_is_given_up_at_the_deadline(
         command.converge(admin, DESIRED, differences(DESIRED, {}), time.monotonic() + 0.5)
 
 
+@pytest.mark.parametrize("first", [KafkaError._TIMED_OUT, KafkaError._DESTROY_BROKER])
 def test_partitions_that_take_longer_than_one_request_are_waited_for(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, first: int
 ) -> None:
     """The brokers tell of them once they are made. Until then the controller refuses more."""
-    errors = iter([KafkaError._TIMED_OUT, KafkaError.INVALID_PARTITIONS])
+    errors = iter([first, KafkaError.INVALID_PARTITIONS])
 
     def create_partitions(*_: object, **__: object) -> dict[str, Future[None]]:
         (answer := Future[None]()).set_exception(KafkaException(KafkaError(next(errors))))
