@@ -145,8 +145,9 @@ test-long-report: .venv/.whole ## which of those passed on this code? needs no l
 quiet: setup ## an hour of deploys, rolls and a stream on a new, deployed lab: does any rule fire?
 	@$(VENV)python -m drills.quiet
 
-five: setup dist ## five brokers of which two die, on a lab of their own
-	@INVENTORY=inventory/lab-kraft-five.yml $(VENV)pytest $(DRILL) --tier long tests/drills/test_five_brokers.py
+five: setup dist ## five brokers of which two die, in each mode on a lab of their own
+	@for lab in five kraft-five; do \
+	  INVENTORY=inventory/lab-$$lab.yml $(VENV)pytest $(DRILL) --tier long tests/drills/test_five_brokers.py || exit; done
 
 drills: ## test-long on INVENTORY, then hundreds of faults from a seed: SEED=7, and HOURS=2 or FAULTS=200
 	@$(MAKE) --no-print-directory test-long lab-down lab-up INVENTORY=$(INVENTORY)

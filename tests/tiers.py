@@ -38,7 +38,7 @@ LABS = {
     "full": {"zookeeper": "lab.yml", "kraft": "lab-kraft-full.yml"},  # database, monitor, producer
     "three": {"zookeeper": "lab-three.yml", "kraft": "lab-kraft-three.yml"},  # no witnesses
     "four": {"zookeeper": "lab-four.yml"},
-    "five": {"kraft": "lab-kraft-five.yml"},
+    "five": {"zookeeper": "lab-five.yml", "kraft": "lab-kraft-five.yml"},
     "voters": {"zookeeper": "lab-voters.yml"},
 }
 

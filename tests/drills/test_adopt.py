@@ -1,4 +1,4 @@
-"""A hand-installed Kafka is adopted under load, and given back.
+"""A hand-installed Kafka is adopted under load, and given back or upgraded.
 
 The application starts once, with Kafka's defaults, and is never reconfigured.
 """
@@ -15,9 +15,13 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from drills import faults
+from drills.faults.machines import blackout
+from drills.plan import Planned
 from standfast import clients
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
+from standfastctl.connect.inventory import become_operator
 from standfastctl.demo.fab import PROGRAM, Running, fab
 from standfastctl.demo.outside import outside
 from standfastctl.demo.power import boot
@@ -25,8 +29,8 @@ from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from standfastctl.tasks.adoption import survey
 from standfastctl.tasks.identity.settings import JAVA
-from tests.drills.common import LONGEST, wait_for_the_lock
-from tests.drills.migrations import lean_tree, run
+from tests.drills.common import LONGEST, loaded, nothing_is_lost, staged, wait_for_the_lock
+from tests.drills.migrations import lean_tree, on_kafka4, run, without_backups
 from tests.drills.old_cluster import HISTORY, HOME, OldCluster
 from tests.drills.programs import Programs, kafka_4
 from tests.lab.common import inventory_with, status, until
@@ -163,7 +167,9 @@ def test_kafka_3_under_its_own_units_is_adopted_and_given_back(
         assert site.has_its_records()["orders"].own == {"cleanup.policy": "delete"}
 
 
-def test_kafka_2_from_nohup_survives_kills_and_a_death(cluster, tmp_path, monkeypatch, figure):
+def test_kafka_2_from_nohup_survives_kills_and_a_death_and_goes_on_to_kafka_4(
+    cluster, tmp_path, monkeypatch, figure
+):
     site = Site(
         cluster, tmp_path, monkeypatch, "kafka28", units=False,
         logs=("/tmp/kafka-logs", "/srv/kafka-a,/srv/kafka-b", "/srv/kafka-logs"),
@@ -204,14 +210,40 @@ def test_kafka_2_from_nohup_survives_kills_and_a_death(cluster, tmp_path, monkey
             site.run("adopt", "--finalize", "--yes")
         assert fab(site.inventory, "adopt", "--back").code == 1
         site.run("verify")
-    may_ask_for_kraft(site, tmp_path)
+    follow_the_road(site, tmp_path)
+    without_backups(load(site.inventory), tmp_path)
 
 
-def may_ask_for_kraft(site, folder):
-    """`status` names the first step of the road, and the last one accepts the drafted settings."""
-    assert "standfastctl secure" in site.run("status")
+def follow_the_road(site, folder):
+    """Do what `status` names, up to Kafka 4 and the ladder."""
     tree = yaml.safe_load(site.inventory.read_text())
+
+    def advised(command, **changes):
+        assert command in site.run("status")
+        tree.update(changes)
+        site.inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
+
     tree["accept_risk"] = [risk for risk in tree["accept_risk"] if risk["setting"] != "security"]
-    tree |= {"security": {"authority": str(folder / "authority")}, "metadata": "kraft"}
-    site.inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
-    site.run("inventory")
+    tree["topics"] |= {"trades": {"partitions": 6}, "trades.dead-letter": {"partitions": 3}}
+    own = {key: site.tree[key] for key in ("lab", "ssh", "sinks", "consumers")}
+    security = {"authority": str(folder / "authority")}
+    advised("standfastctl secure", security=security, ports={"kafka": 9096}, **own)
+    site.run("secure", "--close")
+    advised("standfastctl move-voter", witnesses=site.tree["witnesses"])
+    site.run("move-voter")
+    advised("standfastctl migrate", metadata="kraft")
+    site.run("migrate")
+    site.run("migrate", "--finalize")
+    site.inventory = on_kafka4(site.inventory)
+    site.inventory.write_text(f"{site.inventory.read_text()}ports: {{kafka: 9096}}\n")
+    staged(site.inventory)
+    site.run("roll")
+    become_operator(cluster := load(site.inventory))
+    with loaded(cluster, site.lab, folder / "ladder") as ground:
+        order = tuple(cluster.hosts)
+        faults.strike(ground, Planned("power cuts of all in turn", order, aim="controller", gap=6))
+        blackout(ground, lambda: None)
+        nothing_is_lost(ground)
+        ground.stream.whole(elect=True)
+    site.has_its_records()
+    site.run("verify")

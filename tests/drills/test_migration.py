@@ -158,6 +158,7 @@ def test_there_back_and_there_again(lean, both, tmp_path, figure):
         kill_the_command_and_then_a_host(it, both, 1)
         cut_the_power(it, both, 2)
         revert_a_disk_in_stage_2(it, both)
+        cut_the_power(it, both, 3)
         run(both, "migrate")
         rest_in_stage_3(Ground(load(both), lab, stream, journal, print), lean.path)
         go_back_with_a_broker_that_loses_a_thread(lean, both)

@@ -23,8 +23,8 @@ RUNNING = older.AGES["snapshot of a running host"]
 KINDS = [
     pytest.param(kind, marks=pytest.mark.lab("deployed", **tiers))
     for kind, tiers in {
-        "snapshot of a running host, booted first": {"kraft": "release"},
-        "clone of another host's data, booted first": {"zookeeper": "long"},
+        "snapshot of a running host, booted first": {"zookeeper": "long", "kraft": "release"},
+        "clone of another host's data, booted first": {"zookeeper": "long", "kraft": "long"},
         "earlier disk, booted last": {"kraft": "long"},
     }.items()
 ]

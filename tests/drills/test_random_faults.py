@@ -11,14 +11,14 @@ from drills.run import Run
 from drills.schedule import schedule
 from tests.progress import seed
 
-FAULTS = 8
-pytestmark = pytest.mark.lab("deployed", kraft="release", spoils=True)
+FAULTS = {"zookeeper": 40, "kraft": 8}
+pytestmark = pytest.mark.lab("deployed", zookeeper="long", kraft="release", spoils=True)
 
 
 @pytest.mark.timeout(2 * 3600)
 def test_no_acknowledged_record_is_lost(cluster):
-    number = seed()
-    command = f".venv/bin/python -m drills --seed {number} --faults {FAULTS}"
+    number, count = seed(), FAULTS[cluster.metadata]
+    command = f".venv/bin/python -m drills --seed {number} --faults {count}"
     print(command)
-    code = Run(cluster, number, RATE, command).go(schedule(number, names(cluster), FAULTS))
+    code = Run(cluster, number, RATE, command).go(schedule(number, names(cluster), count))
     assert code in (0, SLOW), f"the verdict is bad; to repeat it: {command}"

@@ -4,9 +4,12 @@ import time
 
 import pytest
 
+from drills.faults.damage import DELETE
 from drills.ground import Ground
 from drills.way_back import Operator
+from standfastctl import connect
 from standfastctl.cluster.files.layout import CONTROLLER, KAFKA
+from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
@@ -37,6 +40,21 @@ def nothing_is_missing_or_twice(stream):
     stream.flows()
     assert stream.stop(), "the feed did not have everything acknowledged"
     assert stream.result().problems() == []
+
+
+@pytest.mark.lab("deployed", zookeeper="long")
+def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
+    survivor, *dead = it.cluster.voters
+    it.kill(*dead)
+    off = f"--off={','.join(dead)}"
+    wait_until(lambda: fab(it.cluster.path, "last-stand", survivor, off).code == 0, LONG, "it")
+    it.flows()
+    advised(it, dead[1])
+    assert f"the deploy on {dead[1]} has not finished" in fab(it.cluster.path, "status").text
+    assert deploy(it.cluster.path).code == 0
+    verified = fab(it.cluster.path, "verify")
+    assert verified.code == 0, verified.text
+    nothing_is_missing_or_twice(it.stream)
 
 
 @pytest.mark.lab("deployed", zookeeper="long", spoils=True)
@@ -83,4 +101,16 @@ def test_emptied_data_folders_are_formatted_by_the_advised_command(it):
         empty = f"find {disk} -mindepth 1 -delete"
         it.run(name, f"systemctl stop {unit} && {empty} && systemctl start --no-block {unit}", 90)
     assert advised(it).steps == [f"standfastctl replace {broker},{voter}"]
+    nothing_is_missing_or_twice(it.stream)
+
+
+@pytest.mark.lab("deployed", zookeeper="long", kraft="long")
+def test_emptied_voters_do_not_outvote_the_only_one_with_data(it):
+    """Each mode has its own gate for that."""
+    *emptied, _ = it.cluster.voters
+    voter = it.cluster.quorum.service
+    connect.each(emptied, lambda name: it.run(name, f"systemctl stop {voter}", 90))
+    for name in emptied:
+        it.run(name, f"{DELETE[voter, voter]}; systemctl start --no-block {voter}", 90)
+    assert advised(it).steps[0].startswith("standfastctl last-stand")
     nothing_is_missing_or_twice(it.stream)

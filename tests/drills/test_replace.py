@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,9 +11,10 @@ import pytest
 from drills.ground import Ground
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
-from standfastctl.demo.fab import fab
+from standfastctl.demo.fab import Running, fab
+from standfastctl.demo.wait import wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.common import LONGEST, no_limit_is_left, replaced, went_well
+from tests.drills.common import LONGEST, no_limit_is_left, replaced, wait_for_the_lock, went_well
 from tests.lab.common import Figure, inventory_with
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long")
@@ -68,3 +70,22 @@ def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     assert "has a new address" in done.text
     figure("a machine at a new address replaces another", done.seconds)
     went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
+
+
+def test_the_command_is_killed_and_the_new_machine_loses_power(
+    whole: Ground, cluster: Cluster, lab: Lab
+) -> None:
+    """The one in its deploy, the other as soon as its empty broker runs."""
+    name = next(iter(cluster.hosts))
+    words = replaced(whole, lab, name)
+    with Running(cluster.path, *words) as running:
+        running.says("deploying to it", LONGEST)
+        time.sleep(5)  # into that step
+    connect.read_ssh_anew()
+    wait_for_the_lock(cluster)
+    with Running(cluster.path, *words):
+        wait_until(lambda: whole.run(name, "systemctl is-active kafka"), 600, "the new broker")
+        whole.cut(name)
+    whole.boot([name])
+    wait_for_the_lock(cluster)
+    went_well(fab(cluster.path, *words, seconds=LONGEST))

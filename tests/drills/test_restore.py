@@ -49,7 +49,7 @@ def destroy(cluster: Cluster) -> None:
     everywhere(cluster.there(cluster.voters), lambda name: connect.run(cluster, name, command, 60))
 
 
-@pytest.mark.lab("deployed", kraft="release")
+@pytest.mark.lab("deployed", zookeeper="long", kraft="release")
 def test_what_came_after_the_backup_is_there_as_well(
     whole: Ground, cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:

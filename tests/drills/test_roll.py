@@ -32,6 +32,8 @@ from tests.lab.common import Figure, inventory_with, links, of_voters, processes
 WHOLE = 90.0  # seconds: the target
 # A class that is not there: the broker ends while it starts.
 NO_BROKER_STARTS = {"metric.reporters": "org.example.Missing"}
+# It starts, and hardly anybody can connect to it.
+NEVER_REJOINS = {"max.connections.per.ip": "1"}
 STAGED_GOES_LIVE = (  # without a roll
     "sh -c 'cd /etc/standfast/kafka && ln -sfn $(readlink staged) current && "
     "systemctl daemon-reload && systemctl restart --no-block kafka'"
@@ -157,6 +159,23 @@ def test_what_kafka_takes_while_it_runs_is_applied_without_a_restart(
     wait_until(lambda: "settings" in ask.overrides(cluster, number), LONG, "the broker to answer")
     went_well(roll(changed))
     assert ask.overrides(cluster, number) == {"settings": {}}
+
+
+def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    first, *_ = cluster.hosts
+    risks = cluster.risks | {f"kafka.settings.{name}": "a drill needs it" for name in NEVER_REJOINS}
+    accepted = [{"setting": setting, "reason": reason} for setting, reason in risks.items()]
+    bad = inventory_with(cluster, tmp_path, kafka__settings=NEVER_REJOINS, accept_risk=accepted)
+    with flowing(cluster, "roll-rejoin", LITTLE):
+        staged(bad)
+        was = links(cluster)
+        done = roll(bad, "--wait", "45", "--only", first)
+        assert (done.code, "rolled back, and is healthy" in done.text) == (1, True), done.text
+        assert live(links(cluster), "kafka") == live(was, "kafka")
+        staged(cluster.path)
+    assert "nothing to roll" in went_well(roll(cluster.path)).text
 
 
 def _without_followers(cluster: Cluster) -> dict[str, str]:

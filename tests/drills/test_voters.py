@@ -1,4 +1,4 @@
-"""Three voters become five, and three again, under load."""
+"""Three voters become five, three again, and one moves, under load."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.demo import deploys
-from standfastctl.demo.fab import fab
+from standfastctl.demo.fab import Running, fab
 from standfastctl.demo.stream import Stream
 from standfastctl.queries import ask
+from tests.drills.common import LONGEST, wait_for_the_lock, went_well
 from tests.lab.common import Figure
 
 RATE = 200.0  # records a second
@@ -78,6 +79,22 @@ def test_who_votes_no_more_has_nothing_to_vote_with(stream: Stream, cluster: Clu
         left = connect.run(cluster, name, "find /var/lib/zookeeper -name myid -o -name 'version-2'")
         assert all("/before-" in path for path in left.splitlines())
         assert "zookeeper" not in connect.run(cluster, name, "ls /etc/systemd/system")
+
+
+def test_a_vote_moves_to_a_witness_though_the_command_is_killed(
+    stream: Stream, cluster: Cluster, tmp_path: Path
+) -> None:
+    """It is killed while the voters run with different lists."""
+    tree, path = yaml.safe_load(cluster.path.read_text()), tmp_path / "moved.yml"
+    del tree["hosts"]["kafka3"]["voter_id"], tree["witnesses"]["witness2"]
+    path.write_text(yaml.safe_dump(tree, sort_keys=False))
+    for _ in range(2):
+        with Running(path, "move-voter") as running:
+            running.says(r"\d voters: \w+ (comes|goes)$", LONGEST)
+            running.says("healthy after", LONGEST)
+        wait_for_the_lock(load(path))
+    went_well(fab(path, "move-voter", seconds=LONGEST))
+    voting(path)
 
 
 def test_no_acknowledged_record_is_missing_or_there_twice(stream: Stream) -> None:
