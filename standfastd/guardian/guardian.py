@@ -144,7 +144,8 @@ class Guardian:
     def turn(self) -> Action:
         """Look once, act on the decision, and return the action. Raises Unknown."""
         began, seen = self._look()
-        for number in seen.quiet & self._machines.silent() if self.config.fence_early else ():
+        may_fence = self.config.fence_early and seen.registered >= self.config.brokers.keys()
+        for number in seen.quiet & self._machines.silent() if may_fence else ():
             if self.quorum.fence_early(number):
                 say(f"guardian: fenced broker {number}: its machine does not answer", 4)
         if seen.record is not None or any(dead([number], seen) for number in seen.silent):

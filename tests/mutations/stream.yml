@@ -55,6 +55,13 @@ consumers/standfast/common/servers/connections.py:
       text: held.shutdown(socket.SHUT_RDWR)
       becomes: pass
 
+consumers/standfast/collector/collect/takeover.py:
+  tests: [standfast/collector/collect/test_takeover]
+  without:
+    - why: Without a sink, a member that may live keeps its partitions for its whole session.
+      text: ' and bool(config.sink.kind)'
+      becomes: ''
+
 consumers/standfast/feed/cut_off.py:
   tests: [standfast/feed/test_cut_off]
   without:

@@ -1,7 +1,8 @@
 """Take over from a dead host as soon as the guardian names it, without waiting for timeouts.
 
 The connections to its broker are dropped, and its member is removed from the group. That is what
-the end of the member's session would do: one that lives after all joins again.
+the end of the member's session would do: one that lives after all joins again. Until then it may
+work on records that another member has too, which only a sink makes harmless.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class Takeover:
         self._config = config
         # A session that the inventory sets is waited for. With peers, each host has its own group.
         usual = config.consumer.get(SESSION) == clients.default_settings("consumer")[SESSION]
-        self._removes = usual and not config.peers
+        self._removes = usual and bool(config.sink.kind) and not config.peers
         self._remove_until: dict[str, float] = {}  # monotonic, by dead broker
         self._last_stand = dead_hosts.LAST_STAND.exists()
 

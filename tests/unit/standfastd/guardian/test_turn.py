@@ -458,6 +458,12 @@ def test_a_machines_silence_counts_from_before_its_session_ends(place, off, wait
     assert place.turns(it, 2.0).index("lower") == waits
 
 
+def test_no_broker_is_fenced_early_while_another_restarts(place):
+    place.registered, place.quiet, place.off = frozenset({1, ME}), frozenset({1}), frozenset({1})
+    place.start().turn()
+    assert place.fenced == []
+
+
 def test_a_host_is_named_dead_while_it_has_no_session_and_its_machine_is_silent(place, monkeypatch):
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(place.folder))
     monkeypatch.setattr(dead_hosts, "FILE", place.folder / dead_hosts.FILE.name)

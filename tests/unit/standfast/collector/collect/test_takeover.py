@@ -28,9 +28,10 @@ def host(monkeypatch, tmp_path):
             raise ConnectionError("no coordinator")
         return MEMBERS
 
-    def start(peers=(), **settings):
+    def start(peers=(), sink="postgresql", **settings):
         settings = clients.default_settings("consumer") | settings
         names = {"name": "archive", "group": "archive", "bootstrap": BROKERS}
+        names["sink"] = SimpleNamespace(kind=sink)
         return takeover.Takeover(SimpleNamespace(**names, consumer=settings, peers=peers))
 
     it.start = start
@@ -57,8 +58,10 @@ def test_the_removal_waits_for_a_new_coordinator(host):
     assert host.did == [BROKERS[0], "archive-kafka1"]
 
 
-@pytest.mark.parametrize("own", [{"session.timeout.ms": "60000"}, {"peers": ["kafka1"]}])
-def test_no_member_is_removed_from_a_group_with_its_own_session_or_on_each_host(host, own):
+@pytest.mark.parametrize(
+    "own", [{"session.timeout.ms": "60000"}, {"peers": ["kafka1"]}, {"sink": ""}]
+)
+def test_a_member_stays_with_its_own_session_its_own_group_or_no_sink(host, own):
     host.dead = {BROKERS[0]}
     host.start(**own).look()
     assert host.did == [BROKERS[0]]
