@@ -43,7 +43,7 @@ def main() -> int:
         found.extend(names)
 
     with site.bare(java=True):
-        site.deploy()
+        turn.prepare()
         _set_apart(site)
         with turn.stream() as stream:
             for _ in range(args.rounds):
@@ -54,6 +54,9 @@ def main() -> int:
             with fenced(site.cluster) as names:
                 rate = _load(site, 60 * args.minutes)
             note(f"{args.minutes} minutes at {rate:,.0f} records/s", names)
+        for host in site.cluster.hosts:  # the others were fenced because their sessions ended
+            said = hosts.journal(site.cluster, host, "standfast-guardian", 0).splitlines()
+            print(f"{host}: {[line for line in said if 'fenced' in line]}")
     return int(bool(found))
 
 

@@ -13,7 +13,7 @@ from functools import partial
 from bench import contest
 from bench.contest import Figures, Rounds
 from bench.fenced import fenced
-from bench.labs import Site
+from bench.labs import LIMIT, Site
 from drills.judge import evidence
 from standfastctl import connect
 from standfastctl.cluster.files.layout import KAFKA, SETS, UNITS, ZOOKEEPER
@@ -83,7 +83,7 @@ class Turn:
             self.site.everywhere(AS_SHIPPED)
             self.kill(*self.cluster.nodes)
         else:
-            wait_until(lambda: hosts.archived(self.cluster), LONG, "the archives", every=1)
+            wait_until(lambda: hosts.archived(self.cluster), LIMIT, "the archives", every=1)
 
     def take(self, descents: int, rungs: Collection[str], deaths: int) -> None:
         """Switch the lab on, measure `rungs`, and switch it off. KRaft's active controller dies

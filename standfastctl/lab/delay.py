@@ -19,6 +19,7 @@ from standfastctl.lab.shell import Usage, run, wait_until
 LONGEST = 2000  # milliseconds
 PROGRAMS = {"vde_switch": "vde-switch", "wirefilter": "vde-wirefilter"}
 NEAR, FAR = "delay.near", "delay.far"  # no host's name has a dot
+URGENT = ("nice", "-n", "-15")  # busy hosts must not lengthen the delay
 TABLE = 100  # of routes
 
 
@@ -98,7 +99,9 @@ def _folder(plan: Plan) -> Path:
 
 def _start(plan: Plan, program: str, *options: str) -> None:
     pid = _folder(plan) / f"{program}.pid"
-    command = network.command_in(plan.title, program, "--daemon", "--pidfile", str(pid), *options)
+    command = network.command_in(
+        plan.title, *URGENT, program, "--daemon", "--pidfile", str(pid), *options
+    )
     run(*command, place=f"lab {plan.name}")
 
 
