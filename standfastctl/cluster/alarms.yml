@@ -13,7 +13,7 @@ min-isr-lowered:
   means: another broker is back, but some topics still accept writes with a single replica
   after: at once
   by: guardian
-  do: wait until the replicas are in sync; if it persists, `standfastctl status` names the host to power on, and `standfastctl rescue` helps if that host is destroyed
+  do: wait for the replicas; if it persists, `standfastctl status` names the host to power on, or to give up with `standfastctl rescue`
 offline:
   means: during a last stand, some partitions have no live broker in their ISR
   after: 1.2 s
@@ -32,7 +32,7 @@ unsupported-feature:
   by: guardian
   do: "[disable the first again; the second cannot be lowered](start/kraft.md#features-that-must-stay-off)"
 gate-kafka:
-  means: the start gate holds a broker back, because it would lead with a damaged replica
+  means: the start gate holds a broker, which would lead with a damaged replica
   after: a minute after the start at most
   by: gate
   do: "[start the other brokers first](operate/operations.md#start-gate)"
@@ -47,15 +47,15 @@ segment:
   by: probe
   do: "check the host's disk; the replica is [repaired by itself](operate/operations.md#damaged-segments) unless the alarm says why that waits"
 older-disk:
-  means: a running server's disk is older or newer than the quorum's record of it, as after restoring a snapshot; the server was killed, so that its start gate repairs it
+  means: a running server's disk differs from the quorum's record, as after a snapshot; it was killed, so that its start gate repairs it
   after: 5 s
   by: probe
-  do: it restarts by itself; run `standfastctl status`, and see [older disks](operate/older-disks.md)
+  do: it restarts by itself; see [older disks](operate/older-disks.md)
 salvage:
-  means: a leader lacks records that were or may have been acknowledged, which a starting broker has saved instead of discarding them
+  means: a starting broker saved records that its leader lacks, and that may have been acknowledged
   after: the start, or three minutes later
   by: gate, then probe
-  do: "the probe resends those of a feed; `standfastctl salvage` lists the others, and [resends them](operate/older-disks.md#salvage)"
+  do: "the probe resends a feed's; `standfastctl salvage` [resends the others](operate/older-disks.md#salvage)"
 truncated:
   means: a running broker discarded committed records, because its leader lacks them
   after: 5 s
@@ -68,23 +68,23 @@ rollback:
   do: "[put the newer disks back, or accept the loss](operate/older-disks.md#most-disks-are-older)"
 gate-zookeeper:
   only: zookeeper
-  means: the start gate holds back a voter with damaged data, or repaired its data; or a last stand excluded the voter
+  means: the start gate holds or repaired a damaged voter, or a last stand excluded it
   after: a minute after the start at most
   by: gate
   do: "[start the other voters first](operate/operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-kafka-controller:
   only: kraft
-  means: the start gate holds back a KRaft controller whose data are damaged or unformatted, or replaced its data; or a last stand excluded the controller
+  means: the start gate holds or repaired a damaged or unformatted controller, or a last stand excluded it
   after: a minute after the start at most
   by: gate
   do: "[start the other voters first](operate/operations.md#start-gate); after a last stand, `standfastctl rejoin`"
 gate-clock:
-  means: the start gate holds a broker back, because by its host's clock Kafka would compact too early, or delete too early in the applications' own topics
+  means: the start gate holds a broker, because by its clock Kafka would compact or delete too early
   after: the start
   by: gate
   do: "[set the clock](operate/operations.md#start-gate)"
 ensemble:
-  means: "`standfastctl last-stand` narrowed the quorum; the alarm ends when the quorum matches the inventory again"
+  means: "`standfastctl last-stand` narrowed the quorum, and not every voter has rejoined"
   after: at once
   by: the operator's command
   do: "[bring the other machines back](operate/two-in-the-morning.md#5-rejoin-the-others)"
@@ -110,27 +110,27 @@ under-min-isr:
   by: probe
   do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung and was killed, or was left alone because others are unreachable too; or its replicas are stuck (a full disk kills the fetcher thread, and a broker that reaches no voter learns of no new leader), and the broker was killed once for that
+  means: a broker hung, or its replicas are stuck, as after a full disk or without a reachable voter; it was killed, unless others are unreachable too
   after: 12 s; 1 min for stuck replicas
   by: probe
-  do: run `standfastctl status`; the broker restarts by itself, but if others are down, bring them back first
+  do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
 hang-zookeeper:
   only: zookeeper
-  means: a voter hung and was killed, or was left alone because the quorum needs it
+  means: a voter hung, and was killed unless the quorum needs it
   after: 12 s
   by: probe
-  do: run `standfastctl status`; the voter restarts by itself, but if others are down, bring them back first
+  do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
 hang-kafka-controller:
   only: kraft
-  means: a controller hung, or stopped writing to ZooKeeper during a migration, and was killed; or it was left alone because the quorum needs it
+  means: a controller hung, or stopped writing to ZooKeeper during a migration, and was killed unless the quorum needs it
   after: 12 s
   by: probe
-  do: run `standfastctl status`; the controller restarts by itself, but if others are down, bring them back first
+  do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
 unregistered:
-  means: a running broker had lost its registration, which Kafka never renews, and was killed so that it registers again
+  means: a running broker lost its registration, and was killed because Kafka never renews it
   after: 15 s; on KRaft 4 s, or 5 min if it has not served since its start
   by: probe
-  do: it restarts by itself; if that repeats, `journalctl -u kafka` there shows how it lost the registration
+  do: it restarts by itself; if that repeats, `journalctl -u kafka` there shows why
 restarts-UNIT:
   means: systemd restarted a unit at least three times in ten minutes, and keeps restarting it
   after: the third restart
@@ -152,7 +152,7 @@ producers-held:
   by: probe
   do: "`standfastctl status` names [the way out](operate/full-disks.md); writes resume by themselves once there is room"
 records-held:
-  means: records are older than their retention, and stay because a reader, a sink, a dead letter or the off-site copy still needs them; the disks fill meanwhile
+  means: records outlast their retention, because a reader, a sink, a dead letter or the off-site copy still needs them; the disks fill meanwhile
   after: 1 min
   by: probe
   do: "`standfastctl status` names [the holder and its next step](operate/retention.md#when-records-are-held)"
@@ -177,12 +177,12 @@ offsite-missing:
   by: shipper
   do: "`standfastctl offsite` names it; let the store [keep objects](operate/offsite.md#set-it-up) for `offsite.days`, outside archives such as Glacier"
 unsafe-topics:
-  means: an application created a topic with too few replicas, with one on an unknown broker, or with another min ISR, flush or election setting than the brokers'; the probe checks each minute
+  means: an application created a topic with too few replicas, one on an unknown broker, or its own min ISR, flush or election setting
   after: 10 s
   by: probe
   do: "a probe repairs it once its brokers are in sync, so bring back those that `standfastctl status` names; then [fix the application's settings](develop/applications.md#topics-that-an-application-creates)"
 outgrown:
-  means: a topic, or an application's own topics, take more of a host's disk than their `size`; nothing is deleted, but the disk may no longer be large enough
+  means: a topic, or an application's own topics, take more of a host's disk than their `size`; nothing is deleted, so the disk may fill
   after: 10 min
   by: probe
   do: "raise the [`size`](develop/applications.md#small-topics-kept-for-long), then `standfastctl deploy` and `standfastctl roll`"
@@ -190,9 +190,9 @@ dead-letters:
   means: records that a sink or a handler rejects went to the dead-letter topic, each with the reason
   after: at once
   by: collector
-  do: "`standfastctl status` counts them, and names the commands that [retry or dismiss them](develop/sinks.md#dead-letters), with or without a sink; the log keeps them until then"
+  do: "[retry or dismiss them](develop/sinks.md#dead-letters) with `standfastctl refill --dead-letters`; the log keeps them until then"
 missing-COLLECTOR:
-  means: the hosts' audit found records that a sink lacks or holds with other content, and cannot refill them; it never calls a handler out of order. The log keeps them
+  means: the hosts' audit found records that a sink lacks or holds with other content, and cannot refill them; the log keeps them
   after: 1 min
   by: collector
   do: "run `standfastctl audit`, and follow its `next:`"
@@ -202,7 +202,7 @@ sink-away-COLLECTOR:
   by: collector
   do: fix the database; the collector resumes by itself
 copy-COLLECTOR:
-  means: a host cannot compare its SQLite file with that of any other host, so the file may lack rows that the log no longer has
+  means: a host cannot compare its SQLite file with any other, so it may lack old rows
   after: 15 min
   by: collector
   do: "`standfastctl logs COLLECTOR` has the cause; start the other hosts' collectors, or run `standfastctl deploy` if the topic is missing. It [resumes by itself](develop/sinks.md#sqlite)"
@@ -210,12 +210,12 @@ stuck-TOPIC:
   means: a handler fails or hangs on a record, or a record can be neither stored nor dead-lettered; its partition is blocked, and the others continue
   after: 10 s
   by: collector
-  do: fix the cause that the alarm names; for a handler's bug, deploy and roll the [corrected version](develop/handlers.md#what-happens). `standfastctl status` says if the version has never handled a record. The record is retried until the handler's `attempts` or `retry_for` end, if it has any; as a last resort, [skip it](operate/operations.md#move-a-consumer) with `standfastctl move-consumer`
+  do: fix the cause that the alarm names, and the record is [retried](develop/handlers.md#retries); or [roll back or skip](operate/operations.md#a-consumer-that-is-behind) with `standfastctl consumer rollback` or `standfastctl move-consumer --skip`
 sink-back-COLLECTOR:
   means: a sink has lost records that it had stored, as in a restore or a failover; the collector reads them again, in order
   after: 2 s
   by: collector
-  do: nothing, if you know why; `standfastctl status` shows the lag. If the log no longer has them all, `moved-TOPIC` follows
+  do: nothing, if you know why; `moved-TOPIC` follows if the log no longer has them all
 moved-TOPIC:
   means: records were deleted before a collector read them or its restored sink got them again, or a partition's log was truncated
   after: at once
@@ -245,19 +245,19 @@ conflict-TOPIC:
   means: a record arrived with other content than the sink has for its offset, or for its feed's number; both are kept
   after: at once
   by: collector
-  do: after a rescue, nothing. Both records at an offset are real, and [both are in `events`](develop/sinks.md#changed-and-stray-rows); the table `conflicts` lists them. For a feed's number, look for a program that [forwards records](develop/sinks.md#forward-records) with their headers
+  do: after a rescue nothing, since [both are real](develop/sinks.md#changed-and-stray-rows). For a feed's number, look for a program that [forwards records](develop/sinks.md#forward-records) with their headers
 anew-TOPIC:
   means: a topic was deleted and created again
   after: 5 s at most
   by: collector
-  do: find out who did it, and why; the records collected before are in the sinks
+  do: find out who did it; the sinks keep the earlier records
 probe:
   means: the probe crashed, and is restarting
   after: at once
   by: probe
   do: read `journalctl -u standfast-probe`
 relay-down:
-  means: the relay on a producer's machine is stopped, hangs or keeps crashing; it neither accepts nor sends records
+  means: a producer's relay is stopped, hangs or keeps crashing; it neither accepts nor sends records
   after: 35 s
   by: alert service
   do: read `journalctl -u standfast-relay` there; its spools keep what they hold
@@ -287,7 +287,7 @@ undelivered-HOST:
   by: alert service
   do: "`standfastctl status` shows its alarms; `standfastctl test-alarm` says why delivery fails, and clears this alarm once it works"
 other:
-  means: a server, one of your scripts or a person logged a line at priority crit with any other cause
+  means: a program or a person logged any other line at priority crit
   after: at once
   by: whoever logged it
   do: read `journalctl -p crit` on that machine
@@ -392,7 +392,7 @@ feed-spool:
   after: 90 s
   lag: 90
   by: Prometheus
-  do: "`standfast spool DIR` on its machine says which; then follow the steps for a relay's `spool-age`, `spool-full` or `spool-loss`"
+  do: "`standfast spool DIR` on its machine says which; then see `spool-age`, `spool-full` or `spool-loss`"
   rule: >-  # a deployed relay's spools have their machine's alarms
     count by (feed, topic) (
       standfast_spool_oldest_seconds > 60
