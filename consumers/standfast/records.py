@@ -87,6 +87,11 @@ class Record:
         return self.topic, self.partition
 
 
+def last_of_each(records: Iterable[Record]) -> list[Record]:
+    """Return the last record of each partition."""
+    return list({(record.topic, record.partition): record for record in records}.values())
+
+
 def record_of(message: Message, topic_id: str = "") -> Record:
     """Return the record in a message without error. Call it only once for each message."""
     topic, partition, offset = message.topic(), message.partition(), message.offset()

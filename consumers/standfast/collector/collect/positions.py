@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from standfast.collector.sinks.base import Unavailable
 from standfast.collector.sinks.position import Position
+from standfast.records import last_of_each
 from standfast.supervision import say
 
 if TYPE_CHECKING:
@@ -114,11 +115,10 @@ class Positions:
 
     def stored(self, records: Sequence[Record]) -> None:
         """Note that the sink holds these records."""
-        last = {record.place: record for record in records}
-        for place, record in last.items():
+        for record in last_of_each(records):
             if self._anew.get(record.topic, record.topic_id) == record.topic_id:
-                self._next[place] = record.offset + 1, record.epoch
-                self._open.add(place)
+                self._next[record.place] = record.offset + 1, record.epoch
+                self._open.add(record.place)
 
     def commit(self, wait: bool = False) -> None:
         """Commit what is stored and not committed; at most one commit is under way."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from standfast.collector.sinks.position import Partition, Position, Step
 from standfast.common.formats import few
+from standfast.records import last_of_each
 from standfast.supervision import HOUR, Sparing, alarm, say
 
 if TYPE_CHECKING:
@@ -83,8 +84,8 @@ class SinkPositions:
     def steps(self, records: Sequence[Record]) -> dict[Partition, Step]:
         """Return how storing these records moves the sink's positions."""
         found = {}
-        for place, last in {record.place: record for record in records}.items():
-            topic_id, left = self._left.get(place, ("", START))
+        for last in last_of_each(records):
+            topic_id, left = self._left.get(last.place, ("", START))
             if topic_id == last.topic_id:  # else it is the canary's, or a deleted topic's
                 found[topic_id, last.partition] = Step(left, Position(last.offset + 1, last.epoch))
         return found

@@ -35,6 +35,9 @@ def copied(cursor: psycopg.Cursor[Row], rows: list[Row] | Records) -> bool:
     if [column.type_code for column in cursor.description or ()] != TYPES:
         return False
     cursor.execute("SAVEPOINT copying")
+    # By the type's number psycopg would choose a dumper that is written in Python.
+    adapters = cursor.adapters
+    adapters.register_dumper(None, adapters.get_dumper(bytes, psycopg.adapt.PyFormat.BINARY))
     try:
         with cursor.copy(f"COPY records ({schema.RECORD}) FROM STDIN (FORMAT binary)") as copy:
             copy.set_types(TYPES)
