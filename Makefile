@@ -205,8 +205,8 @@ bench-intake: setup dist ## records a second and their latency: TLS, flushing, s
 bench-spool: setup dist ## the feed against its library, the spool against the disk, the relay, a backlog; best with no lab up
 	@$(VENV)python -m bench.spool $(WITH)
 
-bench-store: setup dist ## the collector into SQLite and PostgreSQL, against the floors; best with no lab up
-	@$(VENV)python -m bench.store
+bench-store: setup dist ## the collector into SQLite and PostgreSQL, against Kafka Connect and the floors; best with no lab up
+	@$(VENV)python -m bench.store $(WITH)
 
 bench-handler: setup dist ## a handler against FastStream and Quix Streams, into PostgreSQL; best with no lab up
 	@$(VENV)python -m bench.handler $(WITH)

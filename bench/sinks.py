@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -23,8 +23,10 @@ MEMORY = "memory, MiB"
 
 
 @contextmanager
-def postgresql(programs: Path, parent: Path) -> Iterator[str]:
-    """The folder of the socket of a server with its own defaults: it flushes each commit."""
+def postgresql(programs: Path, parent: Path, address: str = "") -> Iterator[str]:
+    """The folder of the socket of a server with its own defaults: it flushes each commit. At
+    `address` it listens too, and asks for a password.
+    """
     user = NOBODY if os.geteuid() == 0 else None
     with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as folder:
         if user:
@@ -34,8 +36,10 @@ def postgresql(programs: Path, parent: Path) -> Iterator[str]:
             command = [programs / program, "-D", f"{folder}/data", *arguments]
             subprocess.check_output(command, user=user, cwd=folder, timeout=LONG)
 
-        run("initdb", "-A", "trust", "-U", "bench", "--no-sync", "-E", "UTF8", "--locale=C")
-        run("pg_ctl", "-l", f"{folder}/log", "-o", f"-c listen_addresses= -k {folder}", "start")
+        access = "--auth-local=trust", "--auth-host=scram-sha-256"
+        run("initdb", *access, "-U", "bench", "--no-sync", "-E", "UTF8", "--locale=C")
+        options = f"-c listen_addresses={address} -k {folder}"
+        run("pg_ctl", "-l", f"{folder}/log", "-o", options, "start")
         try:
             yield folder
         finally:
@@ -71,14 +75,27 @@ def consume(
     """
     with log.open("w") as out, subprocess.Popen(command, stderr=out, **more) as consumer:
 
-        def done() -> bool:
-            if consumer.poll() is not None:
-                raise Ended(f"the consumer ended: {log.read_text()[-300:]}")
-            return sum(p.offset for p in group.committed(places, timeout=LONG)) == records
+        def ended() -> str:
+            return (
+                "" if consumer.poll() is None else f"the consumer ended: {log.read_text()[-300:]}"
+            )
 
         try:
-            wait_until(done, LONG, "the consumer to store all", every=0.5)
-            status = Path(f"/proc/{consumer.pid}/status").read_text().split()
+            return await_commits(consumer.pid, ended, group, places, records)
         finally:
             consumer.kill()
+
+
+def await_commits(
+    pid: int, ended: Callable[[], str], group: Consumer, places: list[TopicPartition], records: int
+) -> float:
+    """As `consume`, for a consumer that runs already. `ended` says why it has ended, if it has."""
+
+    def done() -> bool:
+        if why := ended():
+            raise Ended(why)
+        return sum(p.offset for p in group.committed(places, timeout=LONG)) == records
+
+    wait_until(done, LONG, "the consumer to store all", every=0.5)
+    status = Path(f"/proc/{pid}/status").read_text().split()
     return int(status[status.index("VmHWM:") + 1]) / 1024
