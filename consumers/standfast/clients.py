@@ -139,12 +139,15 @@ def consumer(
     from confluent_kafka import Consumer
 
     if stop is not None:
-        more |= {"statistics_interval_ms": Unread.REPORT_MS, "stats_cb": Unread(stop)}
+        unread = Unread(stop, lambda: made.assignment())
+        more |= {"statistics_interval_ms": Unread.REPORT_MS, "stats_cb": unread}
     # librdkafka refuses a response over 100 MB, or over a larger fetch.max.bytes. A topic may
     # take a record of 100 MiB.
     fetched = str(more.get("fetch_max_bytes", settings.get("fetch.max.bytes", "")))
     most = max(LARGEST_RESPONSE, int(fetched) + 512 if fetched.isdecimal() else 0)
-    return _made(Consumer, {"receive.message.max.bytes": str(most), **settings}, bootstrap, more)
+    settings = {"receive.message.max.bytes": str(most), **settings}
+    made: Consumer = _made(Consumer, settings, bootstrap, more)
+    return made
 
 
 def reader(

@@ -13,13 +13,13 @@ import socket
 import sys
 import time
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from standfast import textfile
 from standfast.common.formats import few
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
     from pathlib import Path
 
 
@@ -173,8 +173,8 @@ class Unread:
     REPORTS = 5  # in a row: longer than the session, whose end also ends the assignment
     NOT_STARTED = ("none", "stopped")  # fetch states; a paused or leaderless partition has another
 
-    def __init__(self, stop: Stop) -> None:
-        self._stop = stop
+    def __init__(self, stop: Stop, assignment: Callable[[], Iterable[Any]]) -> None:
+        self._stop, self._assignment = stop, assignment
         self._reports: dict[str, int] = {}  # in how many in a row each partition was unread
 
     def __call__(self, statistics: str) -> None:
@@ -185,7 +185,11 @@ class Unread:
             if partition["desired"] and partition["fetch_state"] in self.NOT_STARTED
         ]
         self._reports = {place: self._reports.get(place, 0) + 1 for place in unread}
-        if late := sorted(place for place in unread if self._reports[place] == self.REPORTS):
+        late = sorted(place for place in unread if self._reports[place] == self.REPORTS)
+        if late:  # a partition that was given back may still be "desired"
+            ours = {f"{one.topic}/{one.partition}" for one in self._assignment()}
+            late = [place for place in late if place in ours]
+        if late:
             self._stop.fail(f"{few(late)}: assigned, and never read: stopping, to be restarted")
 
 

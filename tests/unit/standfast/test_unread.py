@@ -18,7 +18,7 @@ def report(state):
 @pytest.mark.parametrize("state", ["none", "stopped"])
 def test_only_reports_in_a_row_count(state):
     stop = Stop()
-    look = Unread(stop)
+    look = Unread(stop, lambda: [TopicPartition("trades", 0)])
     almost = [state] * (Unread.REPORTS - 1)
     for one in (*almost, "active", *almost):
         look(report(one))
@@ -26,6 +26,14 @@ def test_only_reports_in_a_row_count(state):
     look(report(state))
     assert stop
     assert stop.failed
+
+
+def test_a_partition_that_is_no_longer_assigned_is_no_reason_to_stop():
+    stop = Stop()
+    look = Unread(stop, lambda: [TopicPartition("trades", 1)])
+    for _ in range(2 * Unread.REPORTS):
+        look(report("stopped"))
+    assert not stop
 
 
 @pytest.mark.parametrize("how", ["idle", "paused", "given back", "broker down"])
@@ -48,7 +56,7 @@ def test_a_partition_that_brings_nothing_for_a_good_reason_is_no_reason_to_stop(
     reports.clear()
     until(lambda: consumer.consume(1, 0.05) or len(reports) > 3 * Unread.REPORTS, "statistics")
     consumer.close()
-    judge = Unread(stop)
+    judge = Unread(stop, lambda: [TopicPartition("trades", 0)])
     for text in reports[Unread.REPORTS :]:
         look(judge, text)
     assert not stop

@@ -14,6 +14,7 @@ from standfast.collector.collect.handling import HandlingCollector
 from standfast.collector.collect.loading import load_handler
 from standfast.collector.collect.takeover import Takeover
 from standfast.common.program.hold import Hold
+from standfast.common.servers import dead_hosts
 from standfast.errors import UserError
 from standfast.supervision import Starts, Stop, Watchdog, say
 
@@ -31,6 +32,7 @@ def run(args: argparse.Namespace) -> int:
     config = load(args.config)
     if not config.state.is_dir():
         raise UserError(str(config.state), "is not a directory; the state is kept there")
+    config.bootstrap.sort(key=dead_hosts.read().__contains__)  # the brokers are asked in turn
     hold = Hold(config.name, config.bootstrap, args.config.parent)
     handler = load_handler(config)  # also on hold, so that a roll sees whether it loads
     hold.wait()

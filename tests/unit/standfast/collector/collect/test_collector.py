@@ -655,3 +655,13 @@ def test_one_that_the_brokers_refuse_is_told_with_their_reason(
     assert not letters._confirmed
     assert "dead-letter topic dead: " in letters.error
     assert "uthoriz" in letters.error
+
+
+def test_a_collector_that_starts_asks_a_dead_host_last(tmp_path, made, monkeypatch):
+    asked = []
+    monkeypatch.setattr(Stop, "install", lambda self: self)
+    monkeypatch.setattr(command, "load", lambda _: replace(made.config, bootstrap=["a:1", "b:1"]))
+    monkeypatch.setattr(command.dead_hosts, "read", lambda: {"a:1"})
+    monkeypatch.setattr(collector.Collector, "run", lambda it: asked.extend(it.config.bootstrap))
+    command.run(SimpleNamespace(config=tmp_path / "collector.toml"))
+    assert asked == ["b:1", "a:1"]
