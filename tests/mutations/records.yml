@@ -96,24 +96,6 @@ consumers/standfast/collector/collect/collector.py:
     - why: What is held of a partition that went is not stored by two.
       text: self.drop(gone)
       becomes: pass
-    - why: A batch that failed while the next was read is not taken as stored.
-      text: 'if future.exception() is None:'
-      becomes: 'if future.exception() or True:'
-    - why: A partition is given back only once its transaction has ended.
-      text: |-
-        self.await_writing()
-                self.positions.commit(wait=True)
-      becomes: self.positions.commit(wait=True)
-    - why: What was stored of a lost partition is not committed later.
-      text: |-
-        self.await_writing()
-                say(f"lost
-      becomes: say(f"lost
-    - why: The sink's positions are not forgotten under a transaction that must move them.
-      text: |-
-        self.await_writing()
-                # Ask for
-      becomes: '# Ask for'
     - why: Records behind a damaged one are not passed by.
       text: if damaged and place in damaged
       becomes: if False

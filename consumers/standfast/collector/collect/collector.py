@@ -3,7 +3,6 @@
 Poll a batch; store it in one transaction; only then commit its offsets to Kafka. After a crash
 the batch is read again, and the sink skips the records that it already has. The transaction also
 moves the sink's own position, and fails if the sink has gone back: the collector then follows it.
-Behind a backlog, the next batch is read while a thread stores this one in PostgreSQL.
 
 Over 300 lines: the order of polling, storing and committing is to be read in one place.
 """
@@ -11,7 +10,6 @@ Over 300 lines: the order of polling, storing and committing is to be read in on
 from __future__ import annotations
 
 import time
-from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 from standfast import clients
@@ -79,9 +77,6 @@ class Collector:
         self.keeper = Keeper(config, self.in_sink.steps)
         self.still = Standstill(self.consumer, self.positions, config.state / "stuck.json")
         self.held: list[Record] = []  # read, not kept yet; without a topic id until it is known
-        self.has_backlog = self.has_read_ahead = False
-        self.writer = ThreadPoolExecutor(1, "writer")
-        self.writing: tuple[Future[None], list[Record]] | None = None  # the first ones of `held`
         self.moved: dict[str, str] = {}  # topics whose offsets did not go on where they were
         self.away_since = 0.0  # since when the sink is away (monotonic); 0: it is there
         self.said, self.hourly = Sparing(SAY_AGAIN), Sparing(HOUR)
@@ -124,10 +119,6 @@ class Collector:
                 self.identify()
                 self.locate({record.place for record in part})
                 part = self.held[:size]
-                if self.has_backlog and self.config.sink.kind == "postgresql":
-                    if self.store_while_reading(part):
-                        return
-                    continue
                 self.keeper.keep(part)
             except WentBack:
                 self.in_sink.forget()
@@ -153,28 +144,6 @@ class Collector:
             size, pause = size * 2, PAUSE_FIRST
         self.resume("going on with other partitions")
 
-    def store_while_reading(self, part: list[Record]) -> bool:
-        """Read the next batch while the database works on `part`. Returns whether that is stored.
-        If not, it is still held, and the next attempt meets the error without reading.
-        """
-        future = self.writer.submit(self.keeper.keep, part)
-        self.writing = future, part
-        is_full = self.read(self.config.batch_records, BATCH_BYTES, 0.0)
-        self.await_writing()
-        self.has_read_ahead = future.exception() is None
-        self.has_backlog = is_full and self.has_read_ahead
-        return self.has_read_ahead
-
-    def await_writing(self) -> None:
-        """Let the transaction that is under way end, before anything changes what is held."""
-        if self.writing:
-            (future, part), self.writing = self.writing, None
-            if future.exception() is None:
-                self.held = self.held[len(part) :]
-                self.stored(part)
-            else:
-                self.watchdog.progress(self.status)
-
     def stored(self, part: Sequence[Record]) -> None:
         """Note that the sink has these records, so that their offsets are committed."""
         last = last_of_each(part)
@@ -189,24 +158,18 @@ class Collector:
     # --- what is read ---
 
     def poll(self) -> None:
-        """Read the next batch, unless that was done while the last one was stored."""
-        config = self.config
-        if not self.has_read_ahead:
-            self.has_backlog = self.read(config.batch_records, BATCH_BYTES, config.batch_seconds)
-        self.has_read_ahead = False
+        """Read the next batch."""
+        self.read(self.config.batch_records, BATCH_BYTES, self.config.batch_seconds)
 
-    def read(self, records: int, size: int, seconds: float) -> bool:
-        """Hold so many more `records`, or values of this `size`, or what comes in `seconds`.
-        Returns whether that many came.
-        """
+    def read(self, records: int, size: int, seconds: float) -> None:
+        """Hold so many more `records`, or values of this `size`, or what comes in `seconds`."""
         until = time.monotonic() + seconds
         while records > 0 and size > 0:
             wanted = min(records, CHUNK)
             self.take(messages := self.consumer.consume(wanted, max(0.0, until - time.monotonic())))
             if len(messages) < wanted:
-                return False
+                return
             records, size = records - wanted, size - sum(map(len, messages))
-        return True
 
     def holding(self) -> int:
         """Return how many records are read and not stored."""
@@ -368,7 +331,6 @@ class Collector:
 
     def assigned(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
         """Take over the partitions that the group assigned to this member."""
-        self.await_writing()
         # Ask for the committed offsets before assign() does, so a late commit is no step back.
         self.positions.begin(partitions)
         self.in_sink.forget()
@@ -382,13 +344,11 @@ class Collector:
 
     def revoked(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
         """The group takes partitions back: commit what is stored, forget what is not."""
-        self.await_writing()
         self.positions.commit(wait=True)
         self.forget(partitions)
 
     def lost(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
         """Forget partitions that another member owns already: a commit would be refused."""
-        self.await_writing()
         say(f"lost: {_named(partitions)}", priority=4)
         self.forget(partitions)
 

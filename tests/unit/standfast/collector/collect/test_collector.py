@@ -1,7 +1,6 @@
 """The collector's loop with a made-up group and sink: what is committed is stored, always."""
 
 import json
-import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -278,84 +277,6 @@ def test_a_partition_that_is_lost_is_dropped_without_a_commit(made: Made) -> Non
     made.lost(made.consumer, [TopicPartition("trades", 0)])
     made.positions.commit()
     assert (made.held, events(made)) == ([], [])
-
-
-def behind_a_backlog(
-    made: Made, *batches: list[Message], meanwhile: Callable[[], object] = lambda: None
-) -> None:
-    """Run with full batches of two for PostgreSQL. The first write lasts until the second batch is
-    asked for, and `meanwhile` is called inside that poll.
-    """
-    made.config.sink.kind, made.config.batch_records = "postgresql", 2
-    made.consumer.batches = list(batches)
-    consume, write, asked = made.consumer.consume, made.keeper.sink.write, threading.Event()
-
-    def slow_write(*arguments: Any) -> Any:
-        assert asked.wait(10)
-        return write(*arguments)
-
-    def poll(*arguments: Any) -> Any:
-        if made.held and not asked.is_set():
-            events(made).append("read ahead")
-            asked.set()
-            meanwhile()
-        return consume(*arguments)
-
-    made.consumer.consume, made.keeper.sink.write = poll, slow_write
-    made.run()
-
-
-def test_a_backlog_is_read_ahead_by_one_batch_and_each_is_committed_once_stored(made: Made) -> None:
-    behind_a_backlog(made, batch(0, 1), batch(2, 3), batch(4, 5), batch(6))
-    assert events(made)[:-2] == [
-        "read ahead", ("stored", [0, 1]), ("commit", {0: 2}), ("stored", [2, 3]),
-        ("commit", {0: 4}), ("stored", [4, 5]), ("commit", {0: 6}), ("stored", [6]),
-        ("commit", {0: 7}),
-    ]  # fmt: skip
-
-
-@pytest.mark.parametrize("failures", [1, 3])
-def test_a_batch_that_fails_while_the_next_is_read_is_stored_before_it(
-    made: Made, failures: int
-) -> None:
-    made.keeper.sink.down = failures
-    stop_when(made, lambda: len(made.keeper.sink.stored) == 4)
-    behind_a_backlog(made, batch(0, 1), batch(2, 3))
-    told = [e for e in events(made) if e[0] in ("stored", "commit")]
-    assert told == [("stored", [0, 1]), ("stored", [2, 3]), ("commit", {0: 4})]
-
-
-def test_a_bad_record_in_a_backlog_is_found(made: Made) -> None:
-    stop_when(made, lambda: 3 in made.keeper.sink.stored)
-    behind_a_backlog(made, batch(0) + batch(1, value=b"bad"), batch(2, 3))
-    assert made.keeper.sink.stored == [0, 2, 3]
-    assert made.keeper.sink.buried == [(1, "refused by the sink: a bad value")]
-
-
-@pytest.mark.parametrize("callback", ["on_revoke", "on_lost"])
-@pytest.mark.parametrize("failures", [0, 1])
-def test_a_partition_goes_only_once_the_transaction_under_way_has_ended(
-    made: Made, callback: str, failures: int
-) -> None:
-    def take_away() -> None:
-        made.consumer.callbacks[callback](made.consumer, [TopicPartition("trades", 0)])
-
-    made.keeper.sink.down = failures
-    behind_a_backlog(made, batch(0, 1), batch(0, 1, partition=1), meanwhile=take_away)
-    commits = [e[1] for e in events(made) if e[0] == "commit"]
-    assert commits == [{0: 2}] * (callback == "on_revoke" and not failures) + [{1: 2}]
-    assert made.keeper.sink.stored == [0, 1] * (2 - failures)
-
-
-def test_new_partitions_wait_for_the_transaction_under_way(
-    made: Made, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def assign() -> None:
-        monkeypatch.setattr(made.in_sink, "forget", lambda: events(made).append("forget"))
-        made.consumer.callbacks["on_assign"](made.consumer, [TopicPartition("trades", 1)])
-
-    behind_a_backlog(made, batch(0, 1), meanwhile=assign)
-    assert events(made)[:3] == ["read ahead", ("stored", [0, 1]), "forget"]
 
 
 def test_a_failed_commit_is_made_again(made: Made, monkeypatch: pytest.MonkeyPatch) -> None:
