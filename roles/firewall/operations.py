@@ -47,13 +47,13 @@ def loading(rules: str) -> list[str]:
     restores the rules from before that deploy, not those that it loaded.
     """
     old = f"echo '{TABLE}'; echo 'delete {TABLE}'; nft -st list {TABLE} 2>/dev/null || true"
-    back = f"mv {BEFORE} {BEFORE}.back && PATH={BIN}:$PATH nft -f {BEFORE}.back"
+    # By a pipe: SELinux may put nft into iptables_t, which cannot read this file in /run.
+    back = f"mv {BEFORE} {BEFORE}.back && cat {BEFORE}.back | PATH={BIN}:$PATH nft -f -"
     return [
         f"mkdir -p {RUN}/firewall",
         f"systemctl stop {BACK}.timer 2>/dev/null || true",
         f"test -e {BEFORE} || {{ {{ {old}; }} > {BEFORE}.new && mv {BEFORE}.new {BEFORE}; }}",
-        # Through env: under SELinux a shell that systemd starts puts nft into iptables_t, which
-        # may not read this file in /run.
+        # Through env: Fedora's policy then leaves nft unconfined.
         f"systemd-run --quiet --collect --unit={BACK} --on-active={SECONDS}"
         f" --timer-property=AccuracySec=1s /usr/bin/env sh -c {shlex.quote(back)}",
         f"nft -f {rules}",

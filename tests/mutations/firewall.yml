@@ -11,7 +11,7 @@ roles/firewall/operations.py:
   tests: [roles/test_firewall]
   without:
     - why: The old rules come back where nobody keeps the new ones.
-      text: back = f"mv {BEFORE} {BEFORE}.back && PATH={BIN}:$PATH nft -f {BEFORE}.back"
+      text: back = f"mv {BEFORE} {BEFORE}.back && cat {BEFORE}.back | PATH={BIN}:$PATH nft -f -"
       becomes: back = "true"
     - why: What a deploy loaded that was cut short is nothing to come back to.
       text: 'test -e {BEFORE} || '

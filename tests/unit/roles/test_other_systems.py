@@ -21,6 +21,11 @@ def test_systemd_starts_neither_nft_nor_its_shell_directly():
     assert " /usr/bin/env sh -c " in next(one for one in loading("x") if "systemd-run" in one)
 
 
+def test_the_rollback_gives_nft_no_file_to_open():
+    timer = next(one for one in loading("x") if "systemd-run" in one)
+    assert timer.endswith(" nft -f -'")
+
+
 @pytest.mark.parametrize(("said", "commands"), [([], [base.KEEP_JOURNAL]), (["journal"], [])])
 def test_a_volatile_journal_is_put_on_the_disk(said, commands, monkeypatch):
     ran, kind = [], KindOf().process(["1000", *said])
