@@ -20,6 +20,7 @@ from standfastctl.queries import look
 
 LOCKS = ("/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/apt/lists/lock")
 ENFORCE = "/sys/fs/selinux/enforce"
+EXECMEM = "/sys/fs/selinux/booleans/allow_execmem"  # Debian's policy has it
 
 
 def disk(path: str) -> dict[str, Any]:
@@ -91,6 +92,7 @@ def survey(asked: Mapping[str, Any]) -> dict[str, Any]:
         "greeting": look.said("bash", "-lc", "true").partition("\n")[0],
         "hosts_file": look.text("/etc/hosts"),
         "selinux": {"1": "enforcing", "0": "permissive"}.get(look.text(ENFORCE).strip(), ""),
+        "denies_execmem": look.text(EXECMEM).startswith("0"),
         "fapolicyd": fapolicyd_enforces(),
         "sockets": {kind: look.listeners(kind) for kind in ("tcp", "udp", "raw")},
     }

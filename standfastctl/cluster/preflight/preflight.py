@@ -38,7 +38,8 @@ class Survey:
     that holds apt's or dpkg's lock; `interrupted` says that dpkg was interrupted. `namespaces` says
     why none can be created. `greeting` is the first line that a login shell prints. `selinux` is
     its mode, "" if it is off. `sockets` are the listeners by kind: tcp, udp and raw. `fapolicyd`
-    says that it enforces its rules, and that none allows Standfast's programs.
+    says that it enforces its rules, and that none allows Standfast's programs. `denies_execmem`
+    says that SELinux's boolean `allow_execmem` is off.
     """
 
     umask: int
@@ -50,6 +51,7 @@ class Survey:
     greeting: str
     hosts_file: str
     selinux: str = ""
+    denies_execmem: bool = False
     fapolicyd: bool = False
     sockets: Mapping[str, Sequence[Listener]] = field(default_factory=dict)
 
@@ -74,7 +76,10 @@ Judge = Callable[[Cluster, Machine, Seen], list[Finding]]
 
 
 def runs_programs(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
-    """Return a finding if Standfast's programs lie on a noexec mount, or fapolicyd denies them."""
+    """Return a finding if Standfast's programs lie on a noexec mount, or a policy denies them."""
+    if seen.survey.selinux == "enforcing" and seen.survey.denies_execmem:
+        # A Java that a unit's script starts stays in the script's domain, and needs it there.
+        return [Finding("SELinux's allow_execmem", "on", "off", "setsebool -P allow_execmem on")]
     if seen.survey.fapolicyd:
         remedy = "add the rules in docs/start/systems.md#fapolicyd"
         return [Finding(PROGRAMS, "programs can run there", "fapolicyd denies them", remedy)]
@@ -240,7 +245,7 @@ def selinux(cluster: Cluster, machine: Machine, seen: Seen) -> list[Finding]:
         return []
     denials = "`ausearch -m avc -ts recent` shows"
     why = (
-        f"Standfast has no policy and was not tested with it; if a unit fails, {denials} why"
+        f"Standfast has no policy module; if a unit fails, {denials} why"
         if mode == "enforcing"
         else f"it denies nothing; before you enforce it, {denials} what it would deny"
     )

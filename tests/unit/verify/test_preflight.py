@@ -257,6 +257,28 @@ def test_the_mode_of_selinux_is_read_from_the_kernel(
     assert survey.survey({"programs": [], "address": "127.0.0.1"})["selinux"] == mode
 
 
+@pytest.mark.parametrize(
+    ("enforce", "boolean", "refused"),
+    [("1", "0 0", True), ("1", "1 1", False), ("0", "0 0", False), ("1", None, False)],
+)
+def test_a_policy_that_denies_execmem_is_named_with_its_boolean(
+    enforce: str,
+    boolean: str | None,
+    refused: bool,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(look, "said", lambda *_: "")
+    for name, text in {"ENFORCE": enforce, "EXECMEM": boolean}.items():
+        monkeypatch.setattr(survey, name, str(tmp_path / name))
+        if text:
+            (tmp_path / name).write_text(text)
+    found = survey.survey({"programs": [], "address": "127.0.0.1"})
+    here = replace(PLAIN, selinux=found["selinux"], denies_execmem=found["denies_execmem"])
+    text = said(Seen(bare(), here)).get("programs run where they are put", "")
+    assert ("setsebool -P allow_execmem on" in text) == refused
+
+
 # --- the way there ---
 
 
