@@ -130,7 +130,7 @@ build/openssh: # an sshd that is not installed, and so opens no port
 	@micromamba create --quiet --yes --prefix $(CURDIR)/$@ --channel conda-forge --override-channels openssh
 
 test-long: setup dist build/openssh ## all other tests: hours; resumes; ONLY=test_roll, INVENTORY=inventory/lab.yml, MINUTES=60, AGAIN=1
-	@sh setup.sh servers kcat chromium vde cc
+	@sh setup.sh servers kcat chromium vde cc qemu
 	@failed=0; run() { $(RESUME) "$$@" || { [ $$? != 2 ] || exit 2; failed=1; }; }; \
 	  run -q -n 4 --dist loadfile --timeout 600 $(LONG_UNIT); run $(DRILL) -n 3 --dist loadfile $(LONG_SERVERS); \
 	  for lab in $(LONG_LABS); do export INVENTORY=$$lab; run $(DRILL) $(LONG_LAB); done; \

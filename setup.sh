@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the Debian packages that this machine lacks, by apt.
-# Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium, kcat, vde, cc; default: the first three
+# Usage: sh setup.sh [NEED…]   control (a checkout's control node), lab, java, maven, chromium, kcat, vde, cc, qemu; default: the first three
 #        sh setup.sh servers   what `make test` needs. Without root it names what is missing, and fails only for Java, Python and ssh
 set -eu
 
@@ -39,6 +39,7 @@ maven mvn maven
 chromium chromium chromium
 kcat kcat kcat
 cc cc gcc
+qemu qemu-system-x86_64 qemu-system-x86
 vde vde_switch vde-switch
 vde wirefilter vde-wirefilter
 PACKAGES

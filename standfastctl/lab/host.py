@@ -8,7 +8,7 @@ import fcntl
 import os
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -89,13 +89,17 @@ def is_init(pid: int) -> bool:
 
 
 def init(plan: Plan, host: str) -> int | None:
-    """The process that is number 1 inside the host, or None when the host is off."""
+    """The process that is number 1 inside the host; None if it is off, or a guest."""
     return next((pid for pid in processes(group(plan, host)) if is_init(pid)), None)
 
 
 def runs(plan: Plan, host: str) -> bool:
     """Whether any process of the host is there, whole or half dead."""
     return bool(processes(group(plan, host)))
+
+
+def is_on(plan: Plan, host: str) -> bool:
+    return runs(plan, host) if plan.machine(host).guest else init(plan, host) is not None
 
 
 def disk_is_free(plan: Plan, host: str) -> bool:
@@ -120,7 +124,7 @@ def disk_fits(plan: Plan, host: str) -> bool:
     return plan.disk_of(host).stat().st_size == _image_size(plan, host)
 
 
-def make_disk(plan: Plan, host: str) -> None:
+def make_disk(plan: Plan, host: str, fill: Callable[[Path], None] = lambda _: None) -> None:
     """Make a host's disk: a sparse file with ext4 on it, of at least the size promised."""
     image = plan.disk_of(host)
     if image.exists():
@@ -130,19 +134,13 @@ def make_disk(plan: Plan, host: str) -> None:
     unfinished.unlink(missing_ok=True)
     with unfinished.open("wb") as file:
         file.truncate(_image_size(plan, host))
-    run(
-        "mkfs.ext4",
-        "-q",
-        "-F",
-        "-E",
-        "lazy_itable_init=1,lazy_journal_init=1",
-        unfinished,
-        place=host,
-    )
+    lazily = "lazy_itable_init=1,lazy_journal_init=1"
+    run("mkfs.ext4", "-q", "-F", "-E", lazily, unfinished, place=host)
+    fill(unfinished)
     unfinished.rename(image)
 
 
-def _make_group(plan: Plan, host: str) -> None:
+def make_group(plan: Plan, host: str) -> None:
     own, lab = group(plan, host), group(plan)
     own.mkdir(parents=True, exist_ok=True)
     for controller in (lab / "cgroup.controllers").read_text().split():
@@ -152,12 +150,17 @@ def _make_group(plan: Plan, host: str) -> None:
                 (lab / "cgroup.subtree_control").write_text(f"+{controller}")
 
 
+def mount_points(plan: Plan, host: str) -> Path:
+    """Make the folders `disk` and `root` for a host's mounts, and return their parent."""
+    for folder in ("disk", "root"):
+        (plan.state / host / folder).mkdir(parents=True, exist_ok=True)
+    return plan.state / host
+
+
 def start(plan: Plan, host: str, base: Path) -> None:
     """Boot a host whose disk and network are ready; returns at once."""
-    mounts = plan.state / host
-    for folder in ("disk", "root"):
-        (mounts / folder).mkdir(parents=True, exist_ok=True)
-    _make_group(plan, host)
+    mounts = mount_points(plan, host)
+    make_group(plan, host)
     environment = {
         "PATH": os.environ.get("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
         "IMAGE": str(plan.disk_of(host)),

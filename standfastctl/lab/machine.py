@@ -16,6 +16,7 @@ from pathlib import Path
 from standfastctl.lab import (
     delay,
     foreign,
+    guest,
     image,
     network,
     packages,
@@ -32,6 +33,7 @@ from standfastctl.lab.shell import LabError, Late, Usage, run, together, wait_un
 from standfastctl.lab.status import HostStatus
 
 __all__ = ["HostStatus", "Lab", "LabError", "Late", "enter"]
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
 def _silent(_: str) -> None:
@@ -155,6 +157,8 @@ class Lab:
         self._running(name)
         if hosts.is_frozen(self.plan, name):
             raise LabError(f"lab {self.plan.name}: {name}", "is frozen: thaw it first")
+        if self.plan.machine(name).guest:  # its answer may be cut off
+            run(*self.ssh_command(name, "sudo systemctl poweroff"), place=name, check=False)
         hosts.ask_to_power_off(self.plan, name)
         hosts.wait_until_gone(self.plan, name, 120)
         ssh.hang_up(self.plan, name)
@@ -167,7 +171,8 @@ class Lab:
     def kill(self, *names: str) -> None:
         """Let hosts die silently: their links go down first, so that no connection is reset.
 
-        What they had written and not flushed survives, as it does in a crash of all processes.
+        What they had written and not flushed survives, as it does in a crash of all processes. Only
+        a guest loses it.
         """
         self._unplug(names)
         self._bury(names)
@@ -175,7 +180,8 @@ class Lab:
     def cut(self, *names: str) -> None:
         """Cut the power of hosts at once: silent, and what was not flushed to disk is lost."""
         self._unplug(names)
-        together([partial(hosts.cut_disk, self.plan, name) for name in names])
+        containers = [name for name in names if not self.plan.machine(name).guest]
+        together([partial(hosts.cut_disk, self.plan, name) for name in containers])
         self._bury(names)
 
     def replace(self, name: str, bare: bool = True) -> None:
@@ -188,7 +194,7 @@ class Lab:
         self._must_be_up()
         with self._alone():
             layer = self._layer(machine, self._recorded_base(), bare)
-            if hosts.init(self.plan, name) is not None:
+            if hosts.is_on(self.plan, name):
                 self.kill(name)
             self.plan.disk_of(name).unlink(missing_ok=True)
             self._furnish(name, layer)
@@ -221,6 +227,15 @@ class Lab:
         """Put a host's cable back."""
         self._running(name)
         network.set_link(self.plan, name, up=True)
+
+    def set_clock(self, name: str, unix_seconds: int) -> None:
+        """Set a guest's clock by `date -s`. Raises Usage for a container: it has this machine's."""
+        if not self.plan.machine(name).guest:
+            raise Usage(name, "shares this machine's clock, which is never set: use a `guest`")
+        # The inventory may have changed since the host was booted.
+        ours = Path(BOOT_ID).read_text().strip()
+        own_kernel = f'! systemd-detect-virt -q --container && [ "$(cat {BOOT_ID})" != {ours} ]'
+        run(*self.ssh_command(name, f"{own_kernel} && sudo date -s @{unix_seconds}"), place=name)
 
     def ssh(self, name: str, command: Sequence[str] = ()) -> int:
         """Run a command on a host as the lab's user, or open a shell; return its exit code."""
@@ -270,6 +285,8 @@ class Lab:
 
     def _layer(self, machine: plans.Machine, base: Path, bare: bool) -> Path | None:
         """Return the layer that a new machine has on top of `base`, built if need be."""
+        if machine.guest:
+            return guest.layer(machine.guest, base, self.say)
         if machine.foreign:
             return foreign.layer(base, self.say)
         return packages.installed(base, self.say) if machine.java and not bare else None
@@ -315,7 +332,8 @@ class Lab:
         place = f"lab {self.plan.name}: {name}"
         machine = self.plan.machine(name)
         began = time.monotonic()
-        if hosts.init(self.plan, name) is not None and network.exists(self.plan.title_of(name)):
+        plugged_in = machine.guest or network.exists(self.plan.title_of(name))
+        if hosts.is_on(self.plan, name) and plugged_in:
             network.set_link(self.plan, name, up=True)
             hosts.freeze(self.plan, name, False)
         else:
@@ -324,8 +342,12 @@ class Lab:
                 hosts.kill_group(self.plan, name)
                 hosts.wait_until_gone(self.plan, name)
                 network.plug_in(self.plan, machine, uplink.mtu())
-                hosts.make_disk(self.plan, name)
-                hosts.start(self.plan, name, base)
+                if machine.guest:
+                    guest.make_disk(self.plan, machine, base, uplink.mtu())
+                    guest.start(self.plan, machine)
+                else:
+                    hosts.make_disk(self.plan, name)
+                    hosts.start(self.plan, name, base)
         if not hosts.disk_fits(self.plan, name):
             self.say(
                 f"{name}'s disk has another size than the inventory says: it changes when the lab "
@@ -358,7 +380,7 @@ class Lab:
     def _running(self, name: str) -> None:
         self.plan.machine(name)
         require.linux_and_root()
-        if hosts.init(self.plan, name) is None:
+        if not hosts.is_on(self.plan, name):
             raise LabError(f"lab {self.plan.name}: {name}", "is not running")
 
     def _must_be_up(self) -> None:
@@ -375,7 +397,7 @@ class Lab:
     def _bury(self, names: Sequence[str]) -> None:
         """Kill every process of these hosts, and wait until they are gone."""
         for name in names:
-            hosts.end(self.plan, name)
+            (hosts.kill_group if self.plan.machine(name).guest else hosts.end)(self.plan, name)
         for name in names:
             hosts.wait_until_gone(self.plan, name)
             ssh.hang_up(self.plan, name)

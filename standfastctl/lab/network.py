@@ -140,6 +140,10 @@ def plug_in(plan: Plan, machine: Machine, mtu: int) -> None:
     """
     lab, own = plan.title, plan.title_of(machine.name)
     unplug(plan, machine.name)
+    if machine.guest:  # it sets its own address
+        tap = f"dev {machine.name}"
+        ip(lab, f"tuntap add {tap} mode tap", f"link set {tap} master bridge up")
+        return
     _add(own)
     ip(
         lab,

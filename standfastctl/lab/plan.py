@@ -15,6 +15,7 @@ from standfastctl.paths import PROJECT
 CACHE = Path("/var/cache/standfast")  # images and packages: every checkout uses the same
 USER = "ops"
 DEFAULT_DISK = "4GB"
+SECURITY_MODULES = ("apparmor", "selinux")
 RESERVED = ("lab", "image", "ssh", "forwarding", "bridge", "uplink", "lo", "all", "default")
 # RFC 2544 sets 198.18.0.0/15 aside for test networks, so it is nobody's. The hosts live in its
 # first half; the second holds the pairs of addresses that lead from a lab to this machine.
@@ -25,7 +26,8 @@ HOSTS_NETWORK = ipaddress.IPv4Network("198.18.0.0/16")
 class Machine:
     """One host: its name, its address, the size in bytes of the file system on its disk,
     whether it is as lab/hardened.py makes one, whether it may begin with Java installed, and
-    whether it is as lab/foreign.py makes one.
+    whether it is as lab/foreign.py makes one. `guest` is the security module of a host that has a
+    kernel of its own (lab/guest.py), else "".
     """
 
     name: str
@@ -34,6 +36,7 @@ class Machine:
     hardened: bool = False
     java: bool = True
     foreign: bool = False
+    guest: str = ""
 
     @property
     def door(self) -> tuple[str, int]:
@@ -154,6 +157,8 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
         replace(machine, hardened=machine.name == hardened, foreign=machine.name in foreign)
         for machine in machines
     ]
+    if (guest := inventory.get("guest")) is not None:
+        machines = _with_guest(f"{source}: guest", guest, machines)
     ssh = inventory.get("ssh")
     config = ssh.get("config") if isinstance(ssh, dict) else None
     folder = (PROJECT / (str(config) if config else "build/lab/ssh_config")).parent
@@ -167,6 +172,15 @@ def _plan(inventory: dict[str, Any], source: str) -> Plan:
                 f"the controller's, is {machine.address}",
             )
     return plan
+
+
+def _with_guest(place: str, guest: object, machines: list[Machine]) -> list[Machine]:
+    for one in machines:
+        for module in SECURITY_MODULES:
+            if guest == {one.name: module} and not (one.hardened or one.foreign):
+                return [replace(m, guest=module) if m is one else m for m in machines]
+    modules = " or ".join(SECURITY_MODULES)
+    raise Usage(place, f"must map one host, not hardened or foreign, to {modules}, is {guest!r}")
 
 
 def _machine(place: str, name: str, entry: object, default_disk: object) -> Machine:

@@ -46,6 +46,8 @@ def everything(plan: Plan) -> None:
     """Raise LabError for the first thing that a lab needs and this machine lacks."""
     linux_and_root()
     programs()
+    if any(machine.guest for machine in plan.machines):
+        guest()
     kernel()
     room(plan)
 
@@ -53,6 +55,12 @@ def everything(plan: Plan) -> None:
 def programs() -> None:
     keyring = {} if Path(KEYRING).exists() else {Path(KEYRING).name: "debian-archive-keyring"}
     installed(PROGRAMS | keyring)
+
+
+def guest() -> None:
+    if os.uname().machine != "x86_64":
+        raise LabError("guest", "needs an x86-64 machine: take the key out")
+    installed({"qemu-system-x86_64": "qemu-system-x86"})
 
 
 def installed(needed: dict[str, str]) -> None:

@@ -27,7 +27,9 @@ def of(plan: Plan, machine: Machine) -> HostStatus:
     """Return one host's status."""
     name, since, used, size = machine.name, None, None, None
     pid = hosts.init(plan, name)
-    state = "running" if pid else "half dead" if hosts.runs(plan, name) else "off"
+    state = (
+        "running" if hosts.is_on(plan, name) else "half dead" if hosts.runs(plan, name) else "off"
+    )
     if hosts.is_frozen(plan, name):
         state = "frozen"
     if pid is not None:

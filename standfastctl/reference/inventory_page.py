@@ -63,7 +63,8 @@ def _entries(key: str, section: Schema) -> tuple[str, Schema]:
         return key, section
     if "properties" in section.get("items", ()):
         return f"{key}[]", section["items"]
-    return f"{key}.NAME", section.get("additionalProperties", {})
+    entry = section.get("additionalProperties", {})
+    return f"{key}.NAME", entry if entry.keys() & {"properties", "anyOf"} else {}
 
 
 def _table(entry: Schema, top: bool = False) -> list[str]:

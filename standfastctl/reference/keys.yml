@@ -32,6 +32,7 @@ Inventory:
   lab: "Lab only: the lab's name. Its machines run on this computer, and commands change them without asking."
   hardened: "Lab only: the host that gets a restrictive umask, a noexec /tmp and sshd on another port."
   foreign: "Lab only: the machines that have no apt and no dpkg, another `os-release`, and Python and Java from conda-forge. Needs micromamba."
+  guest: "Lab only: one machine that runs a kernel of its own under QEMU, as `NAME: apparmor` or `NAME: selinux`."
   databases: "Lab only: machines on which Standfast installs PostgreSQL, by host name."
 
 Ssh:

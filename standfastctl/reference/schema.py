@@ -54,7 +54,7 @@ def schema() -> Schema:
     """Return the schema. Raises LookupError if keys.yml and the model have different keys."""
     types = get_type_hints(draft.Draft)
     types |= {"hardened": str | None, "accept_risk": tuple[draft.AcceptRisk, ...]}
-    types["foreign"] = tuple[str, ...]
+    types |= {"foreign": tuple[str, ...], "guest": Mapping[str, str]}
     sections = {key: _nullable(_of(types[key])) for key in draft.OPTIONAL}
     sections["extends"] = _of(Path)
     sections["metadata"] = _of(types["metadata"]) | {"default": draft.Draft.metadata}

@@ -42,7 +42,7 @@ def check(d: Draft) -> None:
             "databases",
             "only a lab installs a database; run your own, and name it under sinks",
         )
-    for key in ("hardened", "foreign"):
+    for key in ("hardened", "foreign", "guest"):
         if d.lab is None and key in d.raw:
             d.problem(key, "only a lab makes a host so; take it out: yours is as it is")
     _servers(d)

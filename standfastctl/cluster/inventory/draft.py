@@ -17,8 +17,8 @@ from standfastctl.cluster.problems import Problem, no_such, shown
 E = TypeVar("E")
 REQUIRED = ("name", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
-    "lab", "hardened", "foreign", "witnesses", "databases", "ports", "firewall", "sinks", "feed",
-    "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
+    "lab", "hardened", "foreign", "guest", "witnesses", "databases", "ports", "firewall", "sinks",
+    "feed", "applications", "alert", "security", "monitors", "producers", "metrics", "accept_risk",
     "metadata", "zookeeper", "controller", "ssh", "offsite", "hooks", "roles",
 )  # fmt: skip
 # The section and the ports that only one mode has.

@@ -18,7 +18,7 @@ from standfastctl.cluster.problems import InventoryError, Problem, did_you_mean,
 
 EXTENDS = "extends"
 # What is never inherited. An environment that lacks one of these simply has none.
-ABSENT = ("witnesses", "monitors", "producers", "databases", "lab", "hardened", "foreign")
+ABSENT = ("witnesses", "monitors", "producers", "databases", "lab", "hardened", "foreign", "guest")
 # If the extended file has one of these, an environment must give its own, or remove it.
 RESTATED = (
     "name", "hosts", "security.authority", "alert",

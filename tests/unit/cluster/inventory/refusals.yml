@@ -6,7 +6,7 @@ shapes:
   - over: 'topic: {}'
     says: 'topic: unknown key; did you mean topics?'
   - over: 'colour: blue'
-    says: 'colour: unknown key; known here: extends, name, promise, hosts, kafka, topics, consumers, lab, hardened, foreign, witnesses, databases, ports, firewall, sinks, feed, applications, alert, security, monitors, producers, metrics, accept_risk, metadata, zookeeper, controller, ssh, offsite, hooks, roles'
+    says: 'colour: unknown key; known here: extends, name, promise, hosts, kafka, topics, consumers, lab, hardened, foreign, guest, witnesses, databases, ports, firewall, sinks, feed, applications, alert, security, monitors, producers, metrics, accept_risk, metadata, zookeeper, controller, ssh, offsite, hooks, roles'
   - over: 'name: REMOVED'
     says: 'name: is missing; inventory/production.example.yml shows what belongs there'
   - over: 'name: Prod 1'

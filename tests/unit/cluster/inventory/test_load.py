@@ -42,7 +42,7 @@ def test_the_example_that_documents_the_inventory_loads_and_explains_every_key()
     cluster = load(path)
     assert not cluster.is_lab
     text = path.read_text()
-    keys = {*draft.REQUIRED, *draft.OPTIONAL} - {"databases", "hardened", "foreign"}
+    keys = {*draft.REQUIRED, *draft.OPTIONAL} - {"databases", "hardened", "foreign", "guest"}
     for entry in (*vars(model).values(), draft.Feed, draft.AcceptRisk):
         derived = (model.Cluster, model.Securing, model.Migrating, model.Quorum)
         if dataclasses.is_dataclass(entry) and entry not in derived:
