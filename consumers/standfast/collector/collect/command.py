@@ -51,7 +51,6 @@ def run(args: argparse.Namespace) -> int:
     leave_for_other_topics(config, stop, watchdog, 2 * session)
     if not stop:
         strangers.watch(config.bootstrap, config.group, config.name)
-        Takeover(config).start()
         collector: Collector
         if handler:
             stop.not_in_children()
@@ -61,7 +60,8 @@ def run(args: argparse.Namespace) -> int:
             gc.set_threshold(100_000)  # or Python searches each batch for cycles, dozens of times
             collector = Collector(config, stop, watchdog, starts)
         collector.auditor.start(args.config.absolute())
-        collector.run()
+        with Takeover(config).watching():
+            collector.run()
     if stop.failed:
         return 1
     starts.progress()  # stopped because it was asked to

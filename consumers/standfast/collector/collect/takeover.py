@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import threading
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from standfast import clients
@@ -18,6 +18,8 @@ from standfast.errors import UserError
 from standfast.supervision import say
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from standfast.collector.collect.config import Config
 
 LOOK_SECONDS = 0.2
@@ -36,16 +38,21 @@ class Takeover:
         self._remove_until: dict[str, float] = {}  # monotonic, by dead broker
         self._last_stand = dead_hosts.LAST_STAND.exists()
 
-    def start(self) -> None:
+    @contextmanager
+    def watching(self) -> Iterator[None]:
         """Look again and again, in a thread: the collector's own may wait for the dead host."""
+        ended = threading.Event()
 
         def watch() -> None:
-            while True:
-                time.sleep(LOOK_SECONDS)
+            while not ended.wait(LOOK_SECONDS):
                 with suppress(OSError, UserError):  # the group's coordinator moves: again soon
                     self.look()
 
         threading.Thread(target=watch, name="takeover", daemon=True).start()
+        try:
+            yield
+        finally:
+            ended.set()
 
     def look(self) -> None:
         """Raises OSError if the coordinator does not answer."""
