@@ -15,6 +15,7 @@ import os
 import re
 import shlex
 import sys
+import threading
 import time
 from copy import deepcopy
 from dataclasses import replace
@@ -82,6 +83,7 @@ class FakeCluster:
         self.on(r"def used\(service", {"used": {}, "sets": [], "archives": [], "linked": []})
         monotonic = time.monotonic
         self.patch(time, "monotonic", lambda: monotonic() + self.slept)
+        self._earlier = set(threading.enumerate()) - {threading.current_thread()}
         self.patch(time, "sleep", self._sleep)
 
     def state(self, name, **parts):
@@ -146,7 +148,10 @@ class FakeCluster:
         )
 
     def _sleep(self, seconds):
-        self.slept += seconds
+        if threading.current_thread() in self._earlier:  # another test has left it behind
+            threading.Event().wait(seconds)
+        else:
+            self.slept += seconds
 
     def _reach(self, name):
         if name in self.down:

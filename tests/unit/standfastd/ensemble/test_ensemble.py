@@ -402,7 +402,7 @@ def test_those_that_serve_are_found_with_the_voters_of_their_ensemble() -> None:
             start(voters_base.voter()),
             start(voters_base.refusing()),
         ]
-        assert serving(others, 0.3) == {one: {2, 12}, two: {1, 2}}
+        assert serving(others, 2) == {one: {2, 12}, two: {1, 2}}
     assert serving([], 0.3) == {}
 
 
