@@ -188,6 +188,8 @@ class Unread:
         late = sorted(place for place in unread if self._reports[place] == self.REPORTS)
         if late:  # a partition that was given back may still be "desired"
             ours = {f"{one.topic}/{one.partition}" for one in self._assignment()}
+            for place in set(late) - ours:
+                del self._reports[place]
             late = [place for place in late if place in ours]
         if late:
             self._stop.fail(f"{few(late)}: assigned, and never read: stopping, to be restarted")

@@ -36,6 +36,17 @@ def test_a_partition_that_is_no_longer_assigned_is_no_reason_to_stop():
     assert not stop
 
 
+def test_such_a_partition_counts_again_once_it_is_assigned():
+    stop, assignment = Stop(), []
+    look = Unread(stop, lambda: assignment)
+    for _ in range(Unread.REPORTS):
+        look(report("stopped"))
+    assignment.append(TopicPartition("trades", 0))
+    for _ in range(Unread.REPORTS):
+        look(report("stopped"))
+    assert stop.failed
+
+
 @pytest.mark.parametrize("how", ["idle", "paused", "given back", "broker down"])
 def test_a_partition_that_brings_nothing_for_a_good_reason_is_no_reason_to_stop(how, monkeypatch):
     kafka, stop, reports = Kafka(trades=2), Stop(), []
