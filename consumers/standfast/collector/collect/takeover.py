@@ -70,7 +70,8 @@ class Takeover:
 
     def _remove(self, addresses: set[str], dead: set[str]) -> None:
         group, alive = self._config.group, [at for at in self._config.bootstrap if at not in dead]
+        prefix = f"{self._config.name}-"
         for member in members.members(alive, group):
-            if member.address in addresses and member.instance.startswith(f"{self._config.name}-"):
-                members.remove(alive, group, member.instance)
+            gone = member.address in addresses and member.instance.startswith(prefix)
+            if gone and members.remove(alive, group, member.instance):
                 say(f"{member.instance} is removed from the group: its host is dead")

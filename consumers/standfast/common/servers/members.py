@@ -15,6 +15,7 @@ from standfast.common.protocol.answer import CORRELATION, Answer, parsed
 from standfast.common.servers import group_offsets, questions
 
 ANSWER_SECONDS = 2.0
+UNKNOWN_MEMBER_ID = 25
 
 
 class Member(NamedTuple):
@@ -44,15 +45,19 @@ def members(bootstrap: Sequence[str], group: str) -> list[Member]:
     return [_member(found) for _ in range(found.number("i"))]
 
 
-def remove(bootstrap: Sequence[str], group: str, instance: str) -> None:
-    """Remove a static member from its group, if it is still in it. Raises OSError."""
+def remove(bootstrap: Sequence[str], group: str, instance: str) -> bool:
+    """Remove a static member from its group, and return whether it was in it. Raises OSError."""
     at = group_offsets.coordinator(group, bootstrap, ANSWER_SECONDS * len(bootstrap))
     found = Answer(
         questions.kafka_answer(at, requests.leave_group(group, instance), ANSWER_SECONDS)
     )
     found.number("i")  # throttled for
-    if error := found.number("h"):
+    if not (error := found.number("h")):
+        found.number("i"), found.text(), found.text()  # one member, and its two ids
+        error = found.number("h")
+    if error not in (0, UNKNOWN_MEMBER_ID):
         raise ConnectionError(f"{instance} cannot be removed from its group: error {error}")
+    return not error
 
 
 def groups(brokers: Sequence[str]) -> list[str]:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from standfast.common.protocol.answer import CORRELATION
-from standfast.common.servers.members import Member, assigned, members
+from standfast.common.servers.members import Member, assigned, members, remove
 
 Serve = Callable[..., str]
 
@@ -64,6 +64,19 @@ def test_the_members_of_a_group_are_named(serve: Serve) -> None:
         Member("c-kafka1", "standfast", "10.0.0.9"),
         Member("", "other", "10.0.0.9"),
     ]
+
+
+def test_a_removal_is_judged_by_the_members_own_error(serve: Serve) -> None:
+    port = int(serve().rpartition(":")[2])
+
+    def removed(error: int) -> bool:
+        left = struct.pack(">ihi", 0, 0, 1) + text("") + text("c-kafka1") + struct.pack(">h", error)
+        return remove([serve(coordinator(port), left)], "c", "c-kafka1")
+
+    assert removed(0)
+    assert not removed(25)  # another host was faster
+    with pytest.raises(ConnectionError, match=r"c-kafka1 cannot be removed .* error 82"):
+        removed(82)
 
 
 def test_an_answer_that_is_cut_short_is_no_answer(serve: Serve) -> None:
