@@ -1,4 +1,4 @@
-"""Is a live broker ever fenced on KRaft: by a JVM that pauses, in a boot, or at full load?
+"""Is a live broker ever fenced on KRaft: at full load, by a JVM that pauses, or in a boot?
 
     python -m bench.steady [--minutes 60] [--rounds 5]
 
@@ -46,14 +46,14 @@ def main() -> int:
         turn.prepare()
         _set_apart(site)
         with turn.stream() as stream:
+            with fenced(site.cluster) as names:
+                rate = _load(site, 60 * args.minutes)
+            note(f"{args.minutes} minutes at {rate:,.0f} records/s", names)
             for _ in range(args.rounds):
                 note("each broker and the active controller pause for 1 s", _pause(site, stream))
             for number in range(args.rounds):
                 host = turn.alive[number % len(turn.alive)]
                 note(f"{host} dies and boots", _boot(turn, stream, host))
-            with fenced(site.cluster) as names:
-                rate = _load(site, 60 * args.minutes)
-            note(f"{args.minutes} minutes at {rate:,.0f} records/s", names)
         for host in site.cluster.hosts:  # the others were fenced because their sessions ended
             said = hosts.journal(site.cluster, host, "standfast-guardian", 0).splitlines()
             print(f"{host}: {[line for line in said if 'fenced' in line]}")
