@@ -260,10 +260,11 @@ sections:
         limit: {at_least: 600, why: "the active controller holds an idle fetch for 500 ms"}
       - name: socket.connection.setup.timeout.ms
         only: kraft
-        value: 250
+        value: 800
         reason: >-
-          The random voter may be the dead one again. A failed connection ends that round early, and
-          excludes it from the next choice. It covers the TLS handshake too. By default 10000.
+          The random voter may be the dead one again, and a failed connection excludes it from the
+          next choice. It covers the TLS handshake too, which follows each late heartbeat: with 250 a
+          busy broker gives up several in a row, and is fenced. By default 10000.
         safe: {at_most: 1000, why: "a broker could wait for a dead controller until it is fenced"}
       - name: socket.connection.setup.timeout.max.ms
         only: kraft
