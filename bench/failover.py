@@ -96,7 +96,8 @@ def publish(found: Mapping[str, Rounds]) -> None:
     """Renew each row of the page's table that was measured in both modes."""
     rungs = [rung for rung in RUNGS if found.get(rung, {}).keys() >= {OURS, KRAFT}]
     for rung in rungs:
-        contest.keep(f"modes-{rung}", {name: found[rung][name] for name in (OURS, KRAFT)}, OURS)
+        columns = [name for name in (OURS, KRAFT, DEFAULTS) if name in found[rung]]
+        contest.keep(f"modes-{rung}", {name: found[rung][name] for name in columns}, OURS)
     if rungs:
         contest.publish_summary("modes", {f"modes-{rung}": label for rung, label in RUNGS.items()})
     if FENCED in found:

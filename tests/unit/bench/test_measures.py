@@ -75,6 +75,7 @@ def test_a_summary_keeps_the_rows_that_a_run_did_not_measure(
         (["commit abc", OURS], {}),
         ([KRAFT, OURS], {"modes-broker": [OURS, KRAFT]}),
         ([OURS, PLAIN, DEFAULTS], {}),
+        ([DEFAULTS, PLAIN, KRAFT, OURS], {"modes-broker": [OURS, KRAFT, DEFAULTS]}),
     ],
 )
 def test_a_row_is_kept_only_with_all_of_its_tables_contestants(monkeypatch, measured, tables):
