@@ -26,7 +26,7 @@ from standfastd.ensemble import ensemble
 from standfastd.gate.older import is_local
 from standfastd.guardian.decide import BELIEF, dead, decide
 from standfastd.guardian.log import Log
-from standfastd.guardian.machines import Machines
+from standfastd.guardian.machines import LASTING, Machines
 from standfastd.quorum.connect import checked, connect, of_both
 from standfastd.quorum.interface import PATIENCE, Action, Local, Quorum, Record, Sight, Unknown
 
@@ -108,6 +108,7 @@ class Guardian:
         self._met: frozenset[int] = frozenset()  # the brokers that answered since then
         self._machines = Machines(config.brokers, (*config.zookeeper, *config.controllers))
         self._dead: frozenset[int] = frozenset()  # as the collectors were told
+        self._ended: frozenset[int] = frozenset()  # seen without a session during this silence
         self._hurried = False
         self._saying = Sparing(HOUR)
         self._log = Log(config.broker_id, config.journal)
@@ -144,10 +145,8 @@ class Guardian:
     def turn(self) -> Action:
         """Look once, act on the decision, and return the action. Raises Unknown."""
         began, seen = self._look()
-        may_fence = self.config.fence_early and seen.registered >= self.config.brokers.keys()
-        for number in seen.quiet & self._machines.silent() if may_fence else ():
-            if self.quorum.fence_early(number):
-                say(f"guardian: fenced broker {number}: its machine does not answer", 4)
+        if self.config.fence_early:
+            self._fence_silent(seen)
         if seen.record is not None or any(dead([number], seen) for number in seen.silent):
             seen = self.quorum.whole(seen)
             if time.monotonic() - began > TOO_LATE:
@@ -166,6 +165,18 @@ class Guardian:
         if elected := self.quorum.elect():
             self._log.elected(elected)
         return action
+
+    def _fence_silent(self, seen: Sight) -> None:
+        """Fence at most one broker, since that changes what may be done to the next. One that gets
+        a session while its machine stays silent is a paper leader, and is left to its elector.
+        """
+        silent, lasting = self._machines.silent(), self._machines.silent(LASTING)
+        self._ended = (self._ended | self._dead) & silent
+        all_there = seen.registered >= self.config.brokers.keys()
+        for number in sorted((seen.quiet - self._ended) & (silent if all_there else lasting)):
+            if self.quorum.fence_early(number, number in lasting):
+                say(f"guardian: fenced broker {number}: its machine does not answer", 4)
+                return
 
     def _look(self) -> tuple[float, Sight]:
         """Return when the look began (monotonic), and which brokers live. A look that failed or

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 CONNECT_SECONDS = 0.3
 ATTEMPTS = 2  # in a row without an answer make a machine silent: one packet may be lost
+LASTING = 8  # that many are no dropout of the network
 REST_SECONDS = 1.0  # after an answer
 
 
@@ -52,9 +53,9 @@ class Machines:
             timer.cancel()
             timer.join()
 
-    def silent(self) -> frozenset[int]:
-        """Return the watched brokers whose machines are silent."""
-        return frozenset(n for n, watch in self._watches.items() if watch.misses >= ATTEMPTS)
+    def silent(self, attempts: int = ATTEMPTS) -> frozenset[int]:
+        """Return the watched brokers whose machines ignored that many attempts in a row."""
+        return frozenset(n for n, watch in self._watches.items() if watch.misses >= attempts)
 
     def answering(self) -> frozenset[int]:
         """Return the watched brokers whose machines answered the last attempt."""

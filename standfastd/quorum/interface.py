@@ -157,9 +157,9 @@ class Quorum(Protocol):
     def apply(self, action: Action) -> None:
         """Make an action's changes. No topic is ever lowered without its entry in the record."""
 
-    def fence_early(self, broker: int) -> bool:
-        """After a look, end the session of a quiet broker whose machine is silent, if a mistake
-        would cost no more than a change of leaders. Returns whether it did.
+    def fence_early(self, broker: int, lasting: bool) -> bool:
+        """After a look, end the session of a quiet broker whose machine is silent, if the silence
+        is `lasting` or a mistake would cost only a change of leaders. Returns whether it did.
         """
 
     def elect(self) -> Action | None:

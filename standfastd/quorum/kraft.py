@@ -105,13 +105,15 @@ class KRaftQuorum:
         ago = self._controllers.state.fetched_ago  # a new controller has heard from nobody
         return frozenset(n for n in _live(self._image) if ago.get(n, QUIET) >= QUIET)
 
-    def fence_early(self, broker: int) -> bool:
-        """Only while every other broker is well, and each ISR has another member. The next
-        heartbeat of a live broker undoes it.
+    def fence_early(self, broker: int, lasting: bool) -> bool:
+        """Only while each ISR has another member, and every other broker is well; after a lasting
+        silence, any other. The next heartbeat of a live broker undoes it.
         """
-        brokers, now = self._image.brokers, time.monotonic()
-        unwell = any(of.fenced or of.in_controlled_shutdown for of in brokers.values())
-        if unwell or self._quiet() != {broker} or now - self._read_at > FRESH:
+        brokers, quiet, now = self._image.brokers, self._quiet(), time.monotonic()
+        active = {n for n, of in brokers.items() if not (of.fenced or of.in_controlled_shutdown)}
+        well = active - quiet
+        enough = well if lasting else well == brokers.keys() - {broker}
+        if not enough or broker not in active & quiet or now - self._read_at > FRESH:
             return False
         epoch, at = self._fenced_early.get(broker, (None, 0.0))
         if epoch == brokers[broker].epoch and now - at < FENCE_AGAIN:

@@ -97,7 +97,7 @@ class MigratingQuorum:
     def apply(self, action: Action) -> None:
         self._rules.apply(action)
 
-    def fence_early(self, broker: int) -> bool:
+    def fence_early(self, broker: int, lasting: bool) -> bool:
         """Never: its brokers have a session with both."""
         return False
 

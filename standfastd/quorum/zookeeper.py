@@ -63,7 +63,7 @@ class ZooKeeperQuorum:
     def apply(self, action: Action) -> None:
         self._registry.apply(action)
 
-    def fence_early(self, broker: int) -> bool:
+    def fence_early(self, broker: int, lasting: bool) -> bool:
         """Never: a live broker whose registration is deleted does not renew it."""
         return False
 

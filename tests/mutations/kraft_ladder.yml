@@ -80,9 +80,12 @@ standfastd/quorum/elector.py:
 standfastd/quorum/kraft.py:
   tests: [standfastd/quorum/test_kraft, standfastd/gate/test_broker_kraft, standfastd/guardian/test_world]
   without:
-    - why: Only one broker is fenced early, and only while the controller hears the others.
-      text: if unwell or self._quiet() != {broker} or
-      becomes: if
+    - why: A second broker is fenced early only after a lasting silence.
+      text: enough = well if lasting else
+      becomes: enough = well if True else
+    - why: Nobody is fenced early while the controller hears no broker.
+      text: enough = well if lasting else
+      becomes: enough = True if lasting else
     - why: The last member of an ISR is not fenced early.
       text: if any(of.isr == (broker,) for topic
       becomes: if any(False for topic

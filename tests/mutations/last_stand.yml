@@ -7,8 +7,11 @@ standfastd/guardian/guardian.py:
       text: answering = self._ask(missing | (registered - self._met))
       becomes: answering = frozenset[int]()
     - why: A paused JVM keeps its broker's session.
-      text: seen.quiet & self._machines.silent() if
-      becomes: seen.quiet if
+      text: " & (silent if all_there else lasting)"
+      becomes: ""
+    - why: Only its elector fences a paper leader.
+      text: (seen.quiet - self._ended)
+      becomes: seen.quiet
     - why: The others are asked, not the guardian's own broker.
       text: self._others = frozenset(config.brokers) - {config.broker_id}
       becomes: self._others = frozenset(config.brokers)

@@ -236,11 +236,12 @@ sections:
       - name: broker.session.timeout.ms
         only: kraft
         shared: true
-        value: 4000
+        value: 7000
         reason: >-
-          How long a silent broker still leads, or counts as in sync: both stop acknowledgements. The
-          active controller applies it, and a new one gives every broker a whole new session, so an
-          election adds to it. By default 9000.
+          How long a hung broker still leads, or counts as in sync: both stop acknowledgements. A new
+          active controller gives every broker a whole new session. On saturated cores a live broker's
+          heartbeats can fail for 6 s. Unless the inventory sets this, the guardians fence the broker
+          of a silent machine sooner. By default 9000.
         safe: {at_most: 60000, why: "a dead machine would stop acknowledgements for so long"}
       - name: broker.heartbeat.interval.ms
         only: kraft

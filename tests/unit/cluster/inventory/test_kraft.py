@@ -39,7 +39,7 @@ def controller(setting: str) -> str:
         (kafka("broker.id: 7"), "is decided by hosts.NAME.broker_id"),
         (kafka("controller.quorum.bootstrap.servers: a"), "the quorum is static"),
         (kafka("broker.session.timeout.ms: 3000"), "set broker.session.timeout.ms to 3100 or more"),
-        (kafka("broker.heartbeat.interval.ms: 2000"), "interval.ms: a session of 4000 ms must"),
+        (kafka("broker.heartbeat.interval.ms: 2000"), "interval.ms: a session of 7000 ms must"),
         (kafka("broker.heartbeat.interval.ms: soon"), "must be a whole number, is soon"),
         (kafka("controller.quorum.request.timeout.ms: 500"), "must be at least 600, is 500"),
         (controller("min.insync.replicas: 1"), "move it to kafka.settings"),

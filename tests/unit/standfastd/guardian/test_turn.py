@@ -44,6 +44,7 @@ class Place:
     answering: frozenset[int] = frozenset()
     quiet: frozenset[int] = frozenset()
     off: frozenset[int] = frozenset()  # whose machines are silent
+    long_off: frozenset[int] = frozenset()  # for seconds
     watched: frozenset[int] = frozenset()
     fenced: list[int] = field(default_factory=list)
     record: Record | None = None
@@ -71,13 +72,13 @@ class Place:
         it._machines = SimpleNamespace(
             watch=lambda suspects: setattr(self, "watched", frozenset(suspects)),
             watched_if_slow=nullcontext,
-            silent=lambda: self.watched & self.off,
+            silent=lambda attempts=0: self.watched & (self.long_off if attempts else self.off),
             answering=lambda: self.watched - self.off,
         )
         it.quorum = SimpleNamespace(
             title="it", elect=lambda: None, look=self._look, whole=self._whole, apply=self._apply
         )  # type: ignore[assignment]
-        it.quorum.fence_early = self.fenced.append
+        it.quorum.fence_early = lambda number, _: not self.fenced.append(number)
         return it
 
     def _look(self) -> Sight:
@@ -458,10 +459,31 @@ def test_a_machines_silence_counts_from_before_its_session_ends(place, off, wait
     assert place.turns(it, 2.0).index("lower") == waits
 
 
-def test_no_broker_is_fenced_early_while_another_restarts(place):
+def test_while_a_broker_is_missing_only_a_lasting_silence_fences_another(place):
     place.registered, place.quiet, place.off = frozenset({1, ME}), frozenset({1}), frozenset({1})
-    place.start().turn()
+    it = place.start()
+    it.turn()
     assert place.fenced == []
+    place.long_off = place.off
+    it.turn()
+    assert place.fenced == [1]
+
+
+def test_of_two_silent_machines_one_is_fenced_for_each_look(place):
+    place.registered = frozenset(ALL)
+    place.quiet = place.off = place.long_off = frozenset({1, 2})
+    place.start().turn()
+    assert place.fenced == [1]
+
+
+def test_a_paper_leader_is_not_fenced_but_a_machine_that_dies_again_is(place):
+    it, fenced = place.start(), []
+    for registered, off in (({2, ME}, {1}), (ALL, {1}), (ALL, {1}), (ALL, ()), (ALL, {1})):
+        place.registered, place.off = frozenset(registered), frozenset(off)
+        place.quiet, place.long_off = place.registered & place.off, place.off
+        it.turn()
+        fenced.append(len(place.fenced))
+    assert fenced == [0, 0, 0, 0, 1]
 
 
 def test_a_host_is_named_dead_while_it_has_no_session_and_its_machine_is_silent(place, monkeypatch):

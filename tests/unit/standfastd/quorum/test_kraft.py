@@ -104,11 +104,11 @@ def fail() -> None:
 # --- a silent machine ---
 
 
-def fenced_early(site, broker=1, **fetched_ago):
+def fenced_early(site, broker=1, lasting=False, **fetched_ago):
     ago = {1: 1.3, 2: 0.4, 3: 0.1} | {int(name[1]): of for name, of in fetched_ago.items()}
     site.kafka.state = site.kafka.state._replace(fetched_ago=ago)
     site.guardians[3].look()
-    return site.guardians[3].fence_early(broker)
+    return site.guardians[3].fence_early(broker, lasting)
 
 
 def test_a_quiet_broker_is_fenced_early_and_the_next_replica_leads(site):
@@ -116,21 +116,26 @@ def test_a_quiet_broker_is_fenced_early_and_the_next_replica_leads(site):
     assert site.kafka.partition()[1:3] == ((2, 3), 2)
 
 
-def test_a_broker_that_the_controller_hears_is_not_fenced_early(site):
-    assert not fenced_early(site, b1=0.5)
+@pytest.mark.parametrize("lasting", [False, True])
+def test_a_broker_that_the_controller_hears_is_not_fenced_early(site, lasting):
+    assert not fenced_early(site, lasting=lasting, b1=0.5)
     assert site.kafka.asked == []
 
 
-def test_a_second_broker_keeps_its_whole_session(site):
+def test_a_second_broker_is_fenced_only_after_a_lasting_silence(site):
     assert not fenced_early(site, b2=1.3), "two are quiet: the controller may be the one cut off"
     site.kafka.fence(2)
     assert not fenced_early(site)
+    assert not fenced_early(site, lasting=True, b3=1.3), "the controller hears nobody"
     assert site.kafka.asked == []
+    assert fenced_early(site, lasting=True)
+    assert site.kafka.partition()[1:3] == ((3,), 3)
 
 
-def test_the_last_member_of_an_isr_keeps_its_whole_session(site):
+@pytest.mark.parametrize("lasting", [False, True])
+def test_the_last_member_of_an_isr_keeps_its_whole_session(site, lasting):
     site.kafka.change(isr=[1])
-    assert not fenced_early(site)
+    assert not fenced_early(site, lasting=lasting)
     assert site.leader == 1
 
 
