@@ -47,8 +47,8 @@ RATE = 100  # records a second
 UNDER_WAY = 300  # milliseconds after a fault in which an answer from before it may still arrive
 # The settings of servers and clients that say how soon somebody is given up, or tried again.
 TIMING = (
-    "^(zookeeper.(session|connection)|replica.(lag|fetch)|leader.imbalance|socket|request|reconnect"
-    "|retry|topic.metadata|coordinator|session|heartbeat|max.in.flight)"
+    "^(zookeeper.(session|connection)|replica.(lag|fetch)|leader.imbalance|socket.[^r]|request"
+    "|reconnect|retry|topic.metadata|coordinator|session|heartbeat|max.in.flight)"
 )
 AS_SHIPPED = sh(
     f"sed -i -E '/{TIMING}/d; s/^tickTime=.*/tickTime=2000/; s/^syncLimit=.*/syncLimit=5/'"
