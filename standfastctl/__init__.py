@@ -4,7 +4,7 @@ import sys
 
 from standfastctl.paths import HOME
 
-__version__ = "1.1.0"
+__version__ = "2.0.0"
 
 # The control node runs the same `standfast` that it deploys, whichever other one is installed.
 if str(HOME / "consumers") not in sys.path:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple, TypeVar
 
 __all__ = ["Record", "Reject", "Retry", "batch"]
-__version__ = "1.1.0"
+__version__ = "2.0.0"
 
 _Handler = TypeVar("_Handler", bound=Callable[..., object])
 _publishers: dict[int, Callable[..., None]] = {}  # by id() of each record that is in a call
