@@ -73,7 +73,7 @@ def _pause(site: Site, stream: Stream) -> set[str]:
             find = f"pid=$(systemctl show -p MainPID --value {unit})"
             pause = sh(find, "kill -STOP $pid", "sleep 1", "kill -CONT $pid")
             hosts.everywhere(site.cluster, [host], pause)
-            time.sleep(5)  # longer than a session
+            time.sleep(8)  # longer than a session
     return names
 
 

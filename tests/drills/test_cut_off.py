@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from pathlib import Path
 
 import pytest
@@ -13,9 +14,11 @@ from drills.judge import checker, history, readback
 from standfast.common.servers import questions
 from standfastctl.cluster.model import Cluster
 from standfastctl.demo.fab import fab
+from standfastctl.demo.outside import outside
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import Overdue, now, wait_until
 from standfastctl.tasks.audit.audit import command
+from tests.drills.common import nothing_is_lost, servers
 from tests.drills.own_topic import topic
 from tests.lab.common import Figure
 
@@ -64,6 +67,21 @@ def test_a_feed_finds_the_new_leader_while_the_old_one_still_answers(
         assert (refused.code, "the brokers disagree" in refused.text) == (1, True), refused.text
         assert fab(cluster.path, *replay).code == 0
         assert len((tmp_path / "replay").read_text().splitlines()) == stream.acknowledged
+
+
+def test_a_network_that_drops_out_restarts_no_server_and_loses_nothing(ground: Ground) -> None:
+    """Around the time after which a guardian takes a machine for dead, and within a session."""
+    before = servers(ground.cluster)
+    for host, seconds in zip(ground.cluster.hosts, (1, 2, 3), strict=True):
+        with ground.stream.fault(f"{host} has no link for {seconds} s"):
+            with outside():
+                ground.lab.link_down(host)
+                time.sleep(seconds)
+                ground.lab.link_up(host)
+            ground.flows()
+        ground.in_sync()
+    assert servers(ground.cluster) == before
+    nothing_is_lost(ground)
 
 
 def test_an_audit_refuses_while_its_hosts_could_read_the_old_leader(ground: Ground) -> None:
