@@ -17,7 +17,7 @@
       <dependency>
         <groupId>org.xerial.snappy</groupId>
         <artifactId>snappy-java</artifactId>
-        <version>1.1.10.11</version>
+        <version>1.1.10.13</version>
       </dependency>
     </dependencies>
   </dependencyManagement>
@@ -40,7 +40,7 @@
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-slf4j-impl</artifactId>
-      <version>2.25.5</version>
+      <version>2.25.6</version>
     </dependency>
   </dependencies>
 </project>

@@ -58,12 +58,12 @@ def refusal(status: int, place: str, what: str, *headers: tuple[str, str]) -> Re
 
 def _own_refusal(error: utilities.Error) -> Response:
     """One of waitress's own refusals, in the relay's format."""
-    if error.code == 413:
+    if error.code == 413 and "max_body" in error.body:
         return refusal(413, "body", TOO_LARGE)
     if error.code == 431:
         return refusal(431, "request", f"its headers reach {MAX_HEAD:,} bytes: send fewer")
-    what = f"{error.body[:200].rstrip('.')}: send HTTP/1.1, with a Content-Length or chunked"
-    return refusal(400, "request", what)
+    remedy = "send HTTP/1.1 with a Host, such as localhost, and a Content-Length or chunks"
+    return refusal(400, "request", f"{error.body[:200].rstrip('.')}: {remedy}")
 
 
 class _Answer(utilities.Error):
@@ -119,8 +119,6 @@ class _Request(HTTPRequestParser):
         if self.refused:
             body.buf, self.granted = _Dropped(), 0
             self.completed |= self.expect_continue  # its client waits with the body
-        if self.chunked and len(body.control_line) + len(body.trailer) > MAX_HEAD:
-            self.error, self.completed = utilities.BadRequest("Invalid chunk"), True
         return consumed
 
     @property
@@ -156,11 +154,6 @@ class _Channel(HTTPChannel):
         """Whether the relay has waited for this client for so long that another may go first."""
         seconds = STALLED_SECONDS if self.request or self.total_outbufs_len else SPARE_SECONDS
         return not (self.requests or self.waits) and time.time() - self.last_activity > seconds
-
-    def send_continue(self) -> None:
-        # waitress would ask for the body of a request that has none or is refused, and wait for it.
-        if not self.request.completed:
-            super().send_continue()
 
     def service(self) -> None:
         request = self.requests[0]

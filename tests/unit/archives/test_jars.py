@@ -57,7 +57,7 @@ def test_no_archive_holds_the_netty_or_the_client_that_the_upstream_poms_ask_for
         for jar in archive.values()
         if jar.coordinates.startswith("io.netty:") and "tcnative" not in jar.name
     }
-    assert netty == {"4.1.141.Final"}
+    assert netty == {"4.1.142.Final"}
 
 
 @pytest.mark.parametrize(

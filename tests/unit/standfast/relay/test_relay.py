@@ -108,7 +108,8 @@ class Relay:
 
 
 def head(length, *more):
-    lines = ["POST /topics/trades/records HTTP/1.1", "Content-Type: application/json", *more]
+    lines = ["POST /topics/trades/records HTTP/1.1", "Host: localhost"]
+    lines += ["Content-Type: application/json", *more]
     lines.append(f"Authorization: Bearer {TOKEN}")
     return "\r\n".join([*lines, f"Content-Length: {length}", "", ""]).encode()
 

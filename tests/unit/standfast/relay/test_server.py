@@ -47,7 +47,7 @@ class Served:
         """Connect, and send `sent` bytes of a body; by default all of it."""
         sock = self._stack.enter_context(socket.create_connection(self._sock.getsockname(), 20))
         size = f"Content-Length: {length}" if length else "Transfer-Encoding: chunked"
-        head = f"POST {path} HTTP/1.1\r\n{more}{size}\r\n\r\n".encode()
+        head = f"POST {path} HTTP/1.1\r\nHost: localhost\r\n{more}{size}\r\n\r\n".encode()
         self.sending = self.pool.submit(
             sock.sendall, head + bytes(length if sent is None else sent)
         )
@@ -148,3 +148,17 @@ def test_a_chunked_body_has_the_same_limit(served, chunks, status):
     served.sending.result()
     served.done(sock.sendall, chunks)
     assert served.answer(sock)[0] == status
+
+
+def test_a_request_behind_another_is_asked_for_its_body(served):
+    sock = served.post(path="/held")
+    served.sending.result()
+    sock.sendall(b"POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n")
+    served.until(lambda: served.bodies and served.requests(), "the second head")
+    served.go.set()
+    said = b""
+    while b" 100 Continue" not in said:
+        said += (more := served.done(sock.recv, 1000))
+        assert more
+    sock.sendall(b"{}")
+    assert (served.answer(sock)[0], served.bodies) == (200, [1, 2])
