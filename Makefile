@@ -2,8 +2,7 @@
 # Your own machines: INVENTORY=inventory/production.yml make deploy verify
 
 export INVENTORY ?= inventory/lab.yml
-# Debian's own Python where it is new enough: the hosts run the same, and it is built for speed.
-export PYTHON ?= $(shell /usr/bin/python3 -c 'import sys, tomllib; print(sys.executable)' 2>/dev/null || echo python3)
+export PYTHON ?= python$(file < .python-version)
 # Without its bytecode each command would compile the project anew.
 unexport PYTHONDONTWRITEBYTECODE
 VENV := .venv/bin/
@@ -161,7 +160,9 @@ mutations: setup dist ## does a test notice where a safety mechanism is taken aw
 	@$(VENV)python -m tests.mutations $(if $(ONLY),'$(ONLY)')
 
 lint: .venv/.whole ## ruff, mypy (strict, but for the older modules that pyproject.toml lists), and which folder may import which
-	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(BESIDE) $(VENV)mypy && $(VENV)pytest -q tests/unit/test_house.py
+	@$(VENV)ruff check . && $(VENV)ruff format --check . && $(BESIDE) $(VENV)mypy
+	@$(BESIDE) $(VENV)mypy --python-version 3.11 -p standfast -p standfastd # the hosts' oldest Python
+	@$(VENV)pytest -q tests/unit/test_house.py
 
 build/tools/.whole: standfastctl/archives/tools.lock
 build/ansible/.whole: bench/ansible/requirements.lock

@@ -13,11 +13,19 @@ needed() { case $needs in *" $1 "*) ;; *) return 1 ;; esac; }
 
 ! needed lab || [ "$(uname -s)" = Linux ] || { say "$(uname -s) cannot run the lab's hosts: use a Debian or Ubuntu machine"; exit 2; }
 
+if needed control; then
+    version=$(cat "$(dirname "$0")/.python-version")
+    fits="import ensurepip, sys, venv; sys.exit(sys.version_info < (${version%.*}, ${version#*.}))"
+    "${PYTHON:=python$version}" -c "$fits" 2>/dev/null || {
+        say "$PYTHON is not a Python $version or later with venv: install one (uv python install $version), or name yours in PYTHON"
+        exit 2
+    }
+fi
+
 # A need, a command, and the package that brings it.
 missing=$(while read -r need command package; do
     ! needed "$need" || command -v "$command" >/dev/null 2>&1 || [ -x "/usr/sbin/$command" ] || echo "$package"
 done <<PACKAGES
-control python3 python3
 control ssh openssh-client
 lab mmdebstrap mmdebstrap
 lab systemd-nspawn systemd-container
@@ -44,7 +52,6 @@ vde vde_switch vde-switch
 vde wirefilter vde-wirefilter
 PACKAGES
 )
-! needed control || "${PYTHON:-python3}" -c 'import ensurepip, venv' 2>/dev/null || missing="$missing python3-venv"
 ! needed lab || [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
 ! needed cc || [ -e /usr/include/time.h ] || missing="$missing libc6-dev"
 ! needed servers || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || missing="$missing postgresql"
@@ -66,7 +73,7 @@ install() {
 cannot_install() {
     say "this machine lacks: $missing$1"
     { needed servers && ! needed lab; } || exit 2
-    case " $missing" in *" python3"* | *" default-jre-headless"* | *" openssh-client"*) exit 2 ;; esac
+    case " $missing" in *" default-jre-headless"* | *" openssh-client"*) exit 2 ;; esac
     say "going on: the tests that need them are skipped"
 }
 

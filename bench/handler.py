@@ -73,7 +73,7 @@ def main() -> int:
             for topic, (_, records) in SIZES.items():
                 senders.feed(source, topic, records, SIZE, {})
             become_operator(source.cluster)
-            backlog, contestants = _Backlog(source, socket), {}
+            backlog, contestants = _Backlog(source, socket, folder / "host/lib"), {}
             for row, how, ours in ROWS:
                 if ours:
                     name = "a `@batch` handler" if ours == "many" else "a handler"
@@ -88,8 +88,8 @@ def main() -> int:
 class _Backlog:
     """The contestants: each goes through all records once, as a new group."""
 
-    def __init__(self, source: Brokers, socket: str) -> None:
-        self.folder, self.socket = source.servers.folder, socket
+    def __init__(self, source: Brokers, socket: str, libraries: Path) -> None:
+        self.folder, self.socket, self.libraries = source.servers.folder, socket, str(libraries)
         self.bootstrap = source.cluster.bootstrap.split(",")
 
     def handler(self, function: str) -> Figures:
@@ -105,7 +105,7 @@ class _Backlog:
             "sink.user": "bench",
         }  # fmt: skip
         toml.write_text("".join(f"{key} = {json.dumps(v)}\n" for key, v in content.items()))
-        return self._measure(["-m", "standfast", "collect", toml], group, topic)
+        return self._measure(["-m", "standfast", "collect", toml], group, topic, self.libraries)
 
     def framework(self, name: str, pythonpath: str, how: str) -> Figures:
         group, tls = secrets.token_hex(4), sinks.tls()
@@ -115,9 +115,9 @@ class _Backlog:
             "login": sinks.login(self.socket, "bench"),
         }  # fmt: skip
         arguments = [INSERTS / f"with_{name}.py", json.dumps(given)]
-        return self._measure(arguments, group, TOPIC, env={**os.environ, "PYTHONPATH": pythonpath})
+        return self._measure(arguments, group, TOPIC, pythonpath)
 
-    def _measure(self, arguments: list[Any], group: str, topic: str, **more: Any) -> Figures:
+    def _measure(self, arguments: list[Any], group: str, topic: str, pythonpath: str) -> Figures:
         """Timed between the starts of two transactions, so over whole turns of reading, writing
         and committing: from the first to the last but one, as the last may wait to be filled.
         """
@@ -127,9 +127,10 @@ class _Backlog:
         sinks.sql(self.socket, *anew)
         sql = partial(sinks.sql, self.socket, database="bench")
         sql(TABLE)
-        command, log = [sys.executable, *arguments], self.folder / "consumer.log"
+        command, log = [frameworks.PYTHON, "-S", *arguments], self.folder / "consumer.log"
+        where: dict[str, Any] = {"cwd": self.folder, "env": os.environ | {"PYTHONPATH": pythonpath}}
         with closing(clients.reader(group, self.bootstrap)) as reader:
-            memory = sinks.consume(command, reader, places, records, log, cwd=self.folder, **more)
+            memory = sinks.consume(command, reader, places, records, log, **where)
         if (counted := sql(COUNTS)[0]) != (records, records):
             raise Ended(f"the table has {counted[0]} rows of {counted[1]} records, not {records}")
         # The keys do not spread evenly, so in the end some workers have nothing to do.

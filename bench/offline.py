@@ -56,7 +56,7 @@ class Offline:
         """Run shell commands as that user, and return their seconds; `said` has their output.
         Raises OSError if one fails.
         """
-        path = f"{self.home}/.local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
+        path = f"{self.home}/.local/bin:/usr/bin:/bin:/usr/sbin:/sbin:{sys.base_prefix}/bin"
         began = time.monotonic()
         done = subprocess.run(
             self.site.lab.command("sh", "-ec", script),

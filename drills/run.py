@@ -7,7 +7,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from rich.console import Console
 
@@ -26,7 +26,6 @@ from standfastctl.lab.machine import Lab
 from standfastctl.paths import PROJECT
 from standfastctl.tasks.roll.dynamic import alter_topic
 
-T = TypeVar("T")
 FOLDER = PROJECT / "build" / "drills"
 # Closed segments must exist for one of them to be damaged. A follower that begins anew appends what
 # it fetches as one piece: a segment may not be smaller than replica.fetch.max.bytes.
@@ -233,7 +232,7 @@ class Run:
 
     # --- what is said ---
 
-    def _tried(self, what: str, work: Callable[[], T]) -> T | None:
+    def _tried[T](self, what: str, work: Callable[[], T]) -> T | None:
         """What `work` returns; None where it failed, which is noted."""
         try:
             return work()

@@ -6,7 +6,7 @@ import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import cache, wraps
-from typing import IO, ParamSpec, TypeVar
+from typing import IO
 
 from pyinfra import host
 from pyinfra.api import FactBase, FileUploadCommand
@@ -20,14 +20,12 @@ from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
 from standfastctl.cluster.model import Machine
 from standfastctl.connect import cluster, user
 
-P = ParamSpec("P")
-T = TypeVar("T")
 _facts: dict[tuple[str, type[FactBase]], object] = {}
 _asking: dict[tuple[str, type[FactBase]], threading.Lock] = defaultdict(threading.Lock)
 _connecting: dict[str, threading.Lock] = defaultdict(threading.Lock)
 
 
-def once(of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
+def once[T](of: Host, fact: type[FactBase[T]], /, **arguments: object) -> T:
     """Return a host's fact, which is asked only once per deploy.
 
     A dozen operations ask for the same facts, and so do the other hosts' greenlets, which judge the
@@ -77,7 +75,7 @@ def ask_together(*facts: type[FactBase]) -> None:
         raise DeployError(f"{host.name}: {error}") from None
 
 
-def or_stop(work: Callable[P, T]) -> Callable[P, T]:
+def or_stop[**P, T](work: Callable[P, T]) -> Callable[P, T]:
     """Wrap `work` so that a fault on the controller (a missing archive or password file) ends the
     deploy with one sentence.
     """

@@ -124,6 +124,6 @@ def reader_gone() -> bool:
     poll = select.poll()
     try:
         poll.register(sys.stdout, 0)
-    except (OSError, TypeError, ValueError):  # it is no file
+    except OSError, TypeError, ValueError:  # it is no file
         return False
     return bool(poll.poll(0))

@@ -144,7 +144,7 @@ def _head(path: Path) -> dict[str, str | None]:
                 words.append(getattr(event, "value", None))
             depth += isinstance(event, yaml.CollectionStartEvent)
             depth -= isinstance(event, yaml.CollectionEndEvent)
-    except (OSError, yaml.YAMLError):
+    except OSError, yaml.YAMLError:
         return {"name": None}
     return {str(key): value for key, value in zip(words[::2], words[1::2], strict=False)}
 

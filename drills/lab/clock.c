@@ -22,7 +22,7 @@ __attribute__((constructor)) static void map_shift(void) {
     if (getpid() == 1 || !strncmp(program_invocation_short_name, "systemd", 7)) return;
     int before = errno, fd = open(SHIFT_FILE, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
-        void *mapped = mmap(NULL, sizeof *shift, PROT_READ, MAP_SHARED, fd, 0);
+        void *mapped = mmap(nullptr, sizeof *shift, PROT_READ, MAP_SHARED, fd, 0);
         if (mapped != MAP_FAILED) shift = mapped;
         close(fd);
     }
@@ -31,7 +31,7 @@ __attribute__((constructor)) static void map_shift(void) {
 
 /* Declares `real`, the C library's function of that name. */
 #define REAL(name) \
-    static __typeof__(name) *real; \
+    static typeof(name) *real; \
     if (!real) real = dlsym(RTLD_NEXT, #name)
 
 int clock_gettime(clockid_t clock, struct timespec *now) {

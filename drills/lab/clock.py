@@ -26,7 +26,8 @@ def build(library: Path, shift_file: str) -> None:
     if not shutil.which("cc"):
         raise LabError("cc", "a wrong clock needs a C compiler: run `sh setup.sh cc`")
     source, named = Path(__file__).with_suffix(".c"), f'-DSHIFT_FILE="{shift_file}"'
-    run("cc", "-O2", "-shared", "-fPIC", named, "-o", library, source, place=source.name)
+    options = "-std=c23", "-O2", "-shared", "-fPIC"
+    run("cc", *options, named, "-o", library, source, place=source.name)
 
 
 def write_shift(shift_file: Path, seconds: int) -> None:

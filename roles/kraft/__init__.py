@@ -40,7 +40,7 @@ def format_broker() -> None:
 
 
 @operation()
-def formatted(service: str, cluster_id: str, first: bool = False) -> Generator[str, None, None]:
+def formatted(service: str, cluster_id: str, first: bool = False) -> Generator[str]:
     """Format a server's disk, unless it is. Fails on leftover data, and where a controller could
     vote with less than the others have committed.
     """

@@ -34,7 +34,7 @@ def start() -> None:
 
 
 @operation()
-def hand_over() -> Generator[FunctionCommand, None, None]:
+def hand_over() -> Generator[FunctionCommand]:
     """It is packed when its turn comes: the first deploy makes the authority on its way."""
     (head,) = host.get_fact(roles.Outputs, [f"head -c 64 {SHIPPED_PROJECT} 2>/dev/null; echo ."])
     if (digest := roles.or_stop(project.digest)(cluster())) and head.startswith(digest):

@@ -6,6 +6,7 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.api.exceptions import DeployError
 from pyinfra.operations import postgres, server
+lazy from psycopg.sql import SQL, Identifier
 
 import roles
 from roles.base.facts import system
@@ -19,8 +20,6 @@ from standfastctl.connect import cluster
 
 @deploy("PostgreSQL")
 def configure() -> None:
-    from psycopg.sql import SQL, Identifier  # late: the import takes a tenth of a second
-
     address, release = roles.machine().address, system().apt
     if release is None:
         raise DeployError(f"{host.name}: the lab's database needs Debian or Ubuntu LTS")

@@ -19,6 +19,11 @@ from urllib.parse import quote, unquote, urlsplit
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
+lazy import requests
+lazy from packageurl.contrib.purl2url import DEFAULT_MAVEN_REPOSITORY
+lazy from requests.adapters import HTTPAdapter
+lazy from urllib3 import Retry
+
 from standfastctl.archives.errors import BuildError
 
 VARIABLE = "STANDFAST_MAVEN_REPOSITORY"
@@ -43,8 +48,6 @@ class Repository:
 
     def download(self, path: str, to: Path) -> None:
         """Write the repository's file `path` to `to`. Raises BuildError, OSError."""
-        import requests  # most commands download nothing
-
         if self.url.startswith("file:"):
             shutil.copyfile(Path(unquote(urlsplit(self.url).path), path), to)
             return None
@@ -60,10 +63,6 @@ class Repository:
         raise BuildError(str(self), f"{what} (~/.m2/settings.xml is read), {_ELSEWHERE}")
 
     def _get(self, path: str, to: Path) -> None:
-        import requests
-        from requests.adapters import HTTPAdapter
-        from urllib3 import Retry
-
         retry = Retry(
             RETRIES, backoff_factor=BACKOFF_SECONDS, status_forcelist=BUSY, raise_on_status=False,
             respect_retry_after_header=False,
@@ -157,8 +156,6 @@ class Settings:
             ),
         ]
         if not found:
-            from packageurl.contrib.purl2url import DEFAULT_MAVEN_REPOSITORY
-
             return "central", DEFAULT_MAVEN_REPOSITORY
         if found[0].findtext("blocked") == "true":
             raise BuildError("settings.xml", f"blocks `central`: fill {self.local}, {_ELSEWHERE}")

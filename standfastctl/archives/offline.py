@@ -38,7 +38,7 @@ def copy(out: Path, inputs: str, options: Mapping[str, str]) -> None:
         if sha256(part) != checksum:
             raise damaged
         part.replace(out)
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         raise damaged from None
     finally:
         part.unlink(missing_ok=True)

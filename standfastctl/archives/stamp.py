@@ -76,7 +76,7 @@ def is_fresh(out: Path, inputs: str) -> bool:
     try:
         known = json.loads(_stamp(out).read_text())
         return bool(known == {"inputs": inputs, "sha256": sha256(out)})
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -36,6 +36,7 @@ from standfastctl.paths import PROJECT
 
 HERE = Path(__file__).parent
 NAME = f"standfast-{__version__}.run"
+CONTROL_PYTHON = "3.15"  # requirements.lock is made for it
 HEAD = (HERE / "head.sh").read_text("ascii")
 
 
@@ -63,10 +64,12 @@ def main(to: str, python: str, requirements: str, processor: str, inventory: str
     with _whole(out) as opened, tempfile.TemporaryDirectory(prefix="standfast-") as folder:
         _say("building Standfast's own wheels")
         own, control, archives = wheels.own(Path(folder)), {}, list(_java(machines))
+        for machine in machines:
+            _say(f"collecting the wheels for a control node on {machine}")
+            control[machine] = [*own, *wheels.locked(own[0], CONTROL_PYTHON, machine)]
         for version, machine in product(pythons, machines):
-            _say(f"collecting the wheels for Python {version} on {machine}")
+            _say(f"collecting the wheels for hosts with Python {version} on {machine}")
             try:
-                control[f"{version} {machine}"] = [*own, *wheels.locked(own[0], version, machine)]
                 archives += _trees(version, machine, files)
             except BuildError as error:
                 error.add_note(f"that was for --python={version} --processor={machine}")
@@ -143,10 +146,10 @@ def write(
     control: Mapping[str, Sequence[Path]],
     archives: Sequence[Path],
 ) -> None:
-    """Write a bundle into an empty file. `control` has the wheels by "PYTHON PROCESSOR"."""
+    """Write a bundle into an empty file. `control` has the wheels by processor."""
 
     def head(size: int, checksum: str) -> bytes:  # always of the same length
-        text = HEAD.replace("@PYTHONS@", " ".join(options["python"]))
+        text = HEAD.replace("@PYTHON@", CONTROL_PYTHON)
         return text.replace("@SIZE@", f"{size:12}").replace("@SHA256@", checksum).encode()
 
     members = {f"wheels/{wheel.name}": wheel for some in control.values() for wheel in some}
@@ -169,6 +172,6 @@ def write(
             packed.write(path, name, ZIP_STORED if dense else ZIP_DEFLATED)
     size = file.tell()
     file.seek(start)
-    checksum = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+    checksum = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[call-overload]
     file.seek(0)
     file.write(head(size, checksum))

@@ -1,7 +1,7 @@
 #!/bin/sh
 # A bundle of Standfast, for a control node without a network. To install it: sh THIS-FILE [--help]
 # A zip archive follows this script: `python3 -m zipfile -l THIS-FILE` lists it.
-pythons='@PYTHONS@'
+version=@PYTHON@
 check='
 import hashlib, os, runpy, sys
 sys.argv.pop(0)
@@ -14,10 +14,9 @@ with open(name, "rb") as file:
         sys.exit(f"standfast: {name}: is damaged, its checksum differs: copy it again")
 runpy.run_path(name, run_name="__main__")
 '
-fits='import sys; sys.exit("%d.%d" % sys.version_info[:2] not in sys.argv[1:])'
-for python in "${PYTHON:-python3}" $(test -n "$PYTHON" || printf 'python%s ' $pythons); do
-    "$python" -Ic "$fits" $pythons 2>/dev/null && exec "$python" -Ic "$check" "$0" "$@"
+fits='import sys; sys.exit("%d.%d" % sys.version_info[:2] != sys.argv[1])'
+for python in "${PYTHON:-python$version}" "${PYTHON:-python3}"; do
+    "$python" -Ic "$fits" $version 2>/dev/null && exec "$python" -Ic "$check" "$0" "$@"
 done
-echo "standfast: $0: found no Python that it has wheels for ($pythons): name one with" \
-    "PYTHON=PATH, or make a bundle for yours with standfastctl bundle --python=VERSION" >&2
+echo "standfast: $0: found no Python $version: install it, or name it with PYTHON=PATH" >&2
 exit 1

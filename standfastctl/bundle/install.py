@@ -82,7 +82,7 @@ def install(bundle: ZipFile, prefix: Path, shared: bool) -> str:
             raise Refused(f"another installation into {prefix} is running: wait for it") from None
         before, new = current.resolve(), home / f"release-{manifest['version']}-{time.time_ns()}"
         try:
-            _fill(new, bundle, manifest["wheels"][f"{PYTHON} {machine}"], shared)
+            _fill(new, bundle, manifest["wheels"][machine], shared)
             (prefix / "bin").mkdir(exist_ok=True)
             for link, to in links.items():
                 if not link.is_symlink():

@@ -154,8 +154,7 @@ def try_(consumer: str, **given: Any) -> int:
     option("--to FILE", "the file to write, or its folder (default: standfast-VERSION.run here)"),
     option(
         "--python VERSIONS",
-        "the Python versions of the hosts and the control node: --python=3.11,3.12 (default: all "
-        "that Standfast supports)",
+        "the hosts' Python versions: --python=3.11,3.12 (default: all that Standfast supports)",
     ),
     option(
         "--requirements FILES", "requirements files of your own consumers, besides the inventory's"

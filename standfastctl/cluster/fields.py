@@ -32,6 +32,7 @@ from pydantic import (
 )
 from pydantic_core import PydanticKnownError
 from typing_extensions import TypedDict
+lazy from dotenv.parser import parse_stream  # dotenv_values would skip a bad line
 
 from standfastctl.cluster.sizes import parse_heap, parse_size
 from standfastctl.paths import PROJECT
@@ -135,8 +136,6 @@ def variable(path: Path, key: str, decrypt: tuple[str, ...] = ()) -> str:
 
 def variables(path: Path, key: str, decrypt: tuple[str, ...] = ()) -> dict[str, str]:
     """Return the variables of a .env file, by name. Raises OSError, which quotes no line."""
-    from dotenv.parser import parse_stream  # dotenv_values would skip a bad line
-
     text, found = secret_text(path, key, "lines of NAME=VALUE", decrypt), {}
     for entry in parse_stream(io.StringIO(text, newline=None)):
         source = entry.original.string

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Literal, TypeVar, get_args
+from typing import Annotated, Any, ClassVar, Literal, get_args
 
 from pydantic import Field
 
@@ -632,7 +632,6 @@ Machine = Managed | Database
 Sink = SqliteSink | PostgresqlSink
 SINKS: dict[str, type[Sink]] = {sink.kind: sink for sink in get_args(Sink)}
 Consumer = Collector | Handler | Script
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -758,7 +757,7 @@ class Cluster:
         """Hosts and witnesses, in the inventory's order: the machines that run the services."""
         return {**self.hosts, **self.witnesses}
 
-    def there(self, machines: Mapping[str, T]) -> dict[str, T]:
+    def there[T](self, machines: Mapping[str, T]) -> dict[str, T]:
         """Return `machines` without those that are down for days."""
         return {name: of for name, of in machines.items() if name not in self.without}
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import asdict, replace
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from standfast import clients, textfile
 from standfastctl import project, request
@@ -23,7 +23,6 @@ from standfastctl.connect import quick, ssh
 from standfastctl.errors import CommandError, UsageError
 from standfastctl.paths import HOME, INSTALLED
 
-T = TypeVar("T")
 WITHOUT = "WITHOUT"  # names the machines that are down for days; set for make, or by --without
 # Beside the authorities: the stage that each of the two last deployed.
 NOTE, MIGRATION = "securing.json", "migrating.json"
@@ -65,7 +64,7 @@ def at_its_stage(of: Cluster) -> Cluster:
     return of
 
 
-def _noted(of: Cluster, name: str, read: Callable[[Any], T], command: str) -> T | None:
+def _noted[T](of: Cluster, name: str, read: Callable[[Any], T], command: str) -> T | None:
     if not of.security or not (path := of.security.authority / name).exists():
         return None
     try:

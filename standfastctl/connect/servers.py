@@ -9,14 +9,14 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+lazy from confluent_kafka import Consumer, Producer
+lazy from confluent_kafka.admin import AdminClient
+
 from standfast import clients, deadlines
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import RemoteError
 
 if TYPE_CHECKING:
-    from confluent_kafka import Consumer, Producer
-    from confluent_kafka.admin import AdminClient
-
     from standfast.common.servers.topic_log import TopicLog
 
 

@@ -12,7 +12,13 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
-from typing import TYPE_CHECKING, TypeVar
+
+lazy import paramiko
+lazy from fabric import Config, Connection, Result
+lazy from paramiko import Channel, SSHClient, SSHConfig, Transport
+lazy from pyinfra.api.exceptions import DeployError
+lazy from pyinfra.api.host import Host
+lazy from pyinfra.connectors import ssh as connector
 
 from standfast import deadlines
 from standfastctl.cluster.model import Cluster
@@ -21,15 +27,9 @@ from standfastctl.cluster.system.shell import PREAMBLE, python
 from standfastctl.connect import sshsettings
 from standfastctl.errors import RemoteError, Unreachable
 
-if TYPE_CHECKING:
-    from fabric import Connection, Result
-    from paramiko import Channel, SSHClient, Transport
-    from pyinfra.api.host import Host
-
 # Silence paramiko's tracebacks about machines that hang: the errors here say it better.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 logging.getLogger("paramiko").propagate = False
-T = TypeVar("T")
 # SSH's settings, cached by their inputs: they are read once, though many threads ask at once.
 _files: dict[object, sshsettings.Files] = {}
 _reading = threading.Lock()
@@ -66,8 +66,6 @@ def carry_pyinfra(files: sshsettings.Files) -> None:
     """Have pyinfra connect through OpenSSH. It takes another connector only from an installed
     package, so its client is replaced.
     """
-    from pyinfra.connectors import ssh as connector
-
     from standfastctl.connect.openssh import Client
 
     # Its connection carries the lock, and is never reopened: hence the longer time.
@@ -78,8 +76,6 @@ def ready(cluster: Cluster, host: Host) -> None:
     """Prepare pyinfra's connection for a deploy. Raises DeployError if `sudo -n` fails: pyinfra
     would otherwise ask the user for a password, once per machine.
     """
-    from pyinfra.api.exceptions import DeployError
-
     client: SSHClient = host.connector.client  # type: ignore[attr-defined]  # it is over SSH
     _, output, errors = client.exec_command("sudo -n true", timeout=2 * deadlines.answering())
     if output.channel.recv_exit_status():
@@ -125,8 +121,6 @@ def _connected(cluster: Cluster, name: str) -> Connection:
     """Return the open connection to a machine, or a new one. An open connection is tested first,
     since the machine may have been restarted meanwhile.
     """
-    import paramiko
-
     kept = _kept(ssh_files(cluster), name)
     with kept.opening:
         if kept.connection:
@@ -140,7 +134,7 @@ def _connected(cluster: Cluster, name: str) -> Connection:
                 if way(cluster, name)[2]:  # no socket of ours leads there
                     deadlines.note(name, kept.answered - began)
                 return kept.connection
-            except (OSError, EOFError, AttributeError, paramiko.SSHException):
+            except OSError, EOFError, AttributeError, paramiko.SSHException:
                 kept.connection.close()
                 kept.connection = None
         kept.connection = _opened(cluster, name)
@@ -150,9 +144,6 @@ def _connected(cluster: Cluster, name: str) -> Connection:
 
 def _opened(cluster: Cluster, name: str) -> Connection:
     """Log in to a machine."""
-    from fabric import Config, Connection
-    from paramiko import SSHConfig
-
     from standfastctl.connect.openssh import Client
 
     connection = Connection(name, config=Config(ssh_config=SSHConfig()))  # it is for ssh to read
@@ -239,8 +230,6 @@ def anew(cluster: Cluster, name: str, command: str, seconds: float) -> None:
 
 def session(cluster: Cluster, name: str) -> Channel:
     """Open a bare session on the machine `name`, for a long-lived command. Raises OSError."""
-    import paramiko
-
     try:
         transport = lent.get(name) or _connected(cluster, name).transport
         channel: Channel = transport.open_session(timeout=deadlines.answering())
@@ -249,7 +238,7 @@ def session(cluster: Cluster, name: str) -> Channel:
     return channel
 
 
-def each(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T | OSError]:
+def each[T](names: Iterable[str], work: Callable[[str], T]) -> dict[str, T | OSError]:
     """Call `work(name)` for all machines at once. Return each machine's result, or the OSError that
     its call raised.
     """

@@ -10,7 +10,8 @@ import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from confluent_kafka import Consumer, KafkaException, TopicPartition
 
 from standfast.common.servers import questions
 from standfastctl import connect
@@ -21,9 +22,6 @@ from standfastctl.cluster.observed.seen import TopicsSeen
 from standfastctl.cluster.words import Places, listed
 from standfastctl.demo.voters import voters_of
 from standfastd.servers.ask_kafka import placed, words
-
-if TYPE_CHECKING:
-    from confluent_kafka import Consumer
 
 QUICK = 3.0  # seconds that one question may take
 OFFSETS = "__consumer_offsets"
@@ -92,8 +90,6 @@ class Seen:
 
     def brokers(self) -> Brokers:
         """Return the live brokers, and each partition's leader and replicas."""
-        from confluent_kafka import KafkaException
-
         try:
             found = self._admin.list_topics(timeout=QUICK)
         except KafkaException as error:
@@ -131,8 +127,6 @@ class Seen:
         return self._committed(consumer, topic)
 
     def _committed(self, group: str, topic: str) -> dict[int, int]:
-        from confluent_kafka import KafkaException, TopicPartition
-
         if group not in self._groups:
             # Never subscribed, so it never joins the group whose positions it reads. The admin
             # client has a call for this, and aborts the process if the coordinator dies under it

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from standfast.supervision import turns
 
-T = TypeVar("T")
 # Seconds to wait for what comes by itself. A quiet machine needs a tenth of that, and a long
 # deadline costs nothing while all is well.
 LONG = 240.0
@@ -31,7 +29,7 @@ class NotYet(Exception):
     """Raised by a `look` function, with what it saw, while the wait must go on."""
 
 
-def wait_until(look: Callable[[], T], seconds: float, what: str, every: float = 0.2) -> T:
+def wait_until[T](look: Callable[[], T], seconds: float, what: str, every: float = 0.2) -> T:
     """Call `look` every `every` seconds, and return its first true result.
 
     Raises Overdue with `what` (what was waited for) after `seconds`. An OSError or a NotYet that

@@ -45,7 +45,7 @@ class Watch(threading.Thread):
             with outside():
                 machines = {status.host: status.state for status in self._lab.status()}
             self.sight = replace(self.sight, machines=machines)
-        except (LabError, OSError):
+        except LabError, OSError:
             self.sight = replace(self.sight, machines={})
         try:
             self.sight = replace(self.sight, brokers=self._seen.brokers())

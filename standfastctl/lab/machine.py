@@ -50,7 +50,7 @@ class Lab:
     @classmethod
     def load(
         cls, inventory: str | Path = "inventory/lab.yml", say: Callable[[str], None] = _silent
-    ) -> "Lab":
+    ) -> Lab:
         """The lab that an inventory names; `say` is called with a line for each step."""
         return cls(plans.load(inventory), say)
 

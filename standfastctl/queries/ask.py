@@ -135,7 +135,7 @@ def by_way_of(
     try:
         printed = connect.run(cluster, names[0], tool(line), left)
         return {**json.loads(printed), "by": names[0]}
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}
 
 

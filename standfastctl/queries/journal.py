@@ -8,16 +8,16 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import paramiko
+lazy from paramiko import Channel
 
 from standfast import deadlines
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.snapshot import MISSHAPEN, NONSENSE
 from standfastctl.errors import RemoteError, Unreachable
-
-if TYPE_CHECKING:
-    from paramiko import Channel
 
 TICK = 0.2  # seconds without output, after which a follower is told so
 BEAT = 2.0  # seconds between two heartbeats
@@ -97,8 +97,6 @@ class Journal:
 
     def _lines(self, command: str) -> Iterator[bytes | None]:
         """Yield a command's lines, and None after each TICK without any."""
-        import paramiko
-
         self._channel = channel = connect.session(self.cluster, self.host)
         rest, errors, silent, beat = b"", b"", 0.0, time.monotonic()
         try:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from rich.console import Console
+lazy import paramiko
 
 from standfastctl import connect
 from standfastctl.archives.artifacts import artifacts
@@ -22,7 +23,6 @@ from standfastctl.queries import ask
 from standfastctl.tasks import lock
 
 WIDE = 120  # columns, where there is no terminal
-T = TypeVar("T")
 
 
 def refuse_unsupported(task: str) -> None:
@@ -86,7 +86,7 @@ def run_on(
     return connect.each(names, lambda name: connect.run(cluster, name, command, seconds))
 
 
-def read_from(
+def read_from[T](
     cluster: Cluster, name: str, command: str, read: Callable[[Any], T], seconds: float = 30
 ) -> T:
     """Run a command that prints JSON on a machine, and return what `read` makes of that. Raises
@@ -100,8 +100,6 @@ def read_from(
 
 def feed(cluster: Cluster, name: str, command: str, content: bytes, seconds: float = 30) -> None:
     """Run a command that writes `content`, which is too long for a command line, or secret."""
-    import paramiko
-
     try:
         with connect.session(cluster, name) as channel:
             channel.settimeout(seconds)
@@ -117,13 +115,13 @@ def feed(cluster: Cluster, name: str, command: str, content: bytes, seconds: flo
         raise RemoteError(f"{name}: the file was not written: {said}")
 
 
-def split(answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
+def split[T](answers: Mapping[str, T | OSError]) -> tuple[dict[str, T], dict[str, str]]:
     """Split what connect.each returns into the answers and the errors' sentences, by machine."""
     good = {name: of for name, of in answers.items() if not isinstance(of, OSError)}
     return good, {name: str(of) for name, of in answers.items() if name not in good}
 
 
-def all_of(answers: Mapping[str, T | OSError]) -> dict[str, T]:
+def all_of[T](answers: Mapping[str, T | OSError]) -> dict[str, T]:
     """Return the answers of connect.each. Raises the first OSError among them."""
     for answer in answers.values():
         if isinstance(answer, OSError):

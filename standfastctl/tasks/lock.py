@@ -20,7 +20,8 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING
+
+lazy from paramiko import Channel
 
 from standfast.deadlines import answering
 from standfastctl import __version__, connect
@@ -28,9 +29,6 @@ from standfastctl.cluster.files.layout import LOCK, RUN
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import CommandError, Unreachable
 from standfastctl.paths import HOME, PROJECT
-
-if TYPE_CHECKING:
-    from paramiko import Channel
 
 BEAT = 3.0  # seconds between two heartbeats
 SILENCE = 15  # seconds without a heartbeat, after which a machine releases the lock
@@ -202,7 +200,7 @@ class Lock:
             for channel in list(self._channels.values()):
                 try:
                     channel.sendall(b"\n")
-                except (OSError, EOFError):
+                except OSError, EOFError:
                     continue  # keep() takes it again, or says who has it
 
     def _release(self) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TypeVar
 
 from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Machine
@@ -21,8 +20,6 @@ from standfastctl.errors import Unreachable
 from standfastctl.queries import ask
 from standfastctl.verify import canary, machines
 from standfastctl.verify.outcome import unasked
-
-T = TypeVar("T")
 
 
 class Looks:
@@ -107,7 +104,7 @@ class Looks:
         return machines.clock(self.cluster, machine)
 
 
-def _answer(future: Future[T], name: str) -> T:
+def _answer[T](future: Future[T], name: str) -> T:
     try:
         return future.result()
     except OSError as error:

@@ -42,7 +42,7 @@ def _sftp(transport: paramiko.Transport) -> list[Finding]:
         try:
             channel.invoke_subsystem("sftp")
             paramiko.SFTPClient(channel)
-        except (OSError, EOFError, paramiko.SSHException, paramiko.SFTPError):
+        except OSError, EOFError, paramiko.SSHException, paramiko.SFTPError:
             remedy = "put `Subsystem sftp internal-sftp` into its sshd_config, and reload sshd"
             return [Finding("SFTP", "for a deploy's files", "none", remedy)]
     return []

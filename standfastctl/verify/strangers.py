@@ -48,7 +48,7 @@ def gives_metrics(address: str, tls: bool) -> bool:
         with closing(kind(address, timeout=deadlines.stretched(PATIENCE))) as connection:
             connection.request("GET", "/")
             return connection.getresponse().status == HTTPStatus.OK
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return False
 
 

@@ -56,7 +56,7 @@ class Report:
 
     def dump(self, **more: object) -> str:
         """Return it as JSON with `more` keys, and with as many holds as fit."""
-        values = asdict(self) | {"trouble": self.trouble[:500], **more}
+        values = {**asdict(self), "trouble": self.trouble[:500], **more}
         while len(text := json.dumps(values, separators=(",", ":"))) > LARGEST:
             values["holds"] = values["holds"][:-1]
         return text

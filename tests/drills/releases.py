@@ -6,7 +6,6 @@ import io
 import os
 import shutil
 import subprocess
-import sys
 import tarfile
 from pathlib import Path
 
@@ -33,8 +32,8 @@ def checkout(tmp_path: Path) -> Path:
         (tmp_path / "whole/build").mkdir()
         (tmp_path / "whole/build/lab").symlink_to(PROJECT / "build/lab")
         shutil.move(tmp_path / "whole", root)
-    with outside():  # it downloads its own dependencies, jars and wheels
-        _in_release(root, root / "inventory/lab.yml", "make", "dist", f"PYTHON={sys.executable}")
+    with outside():  # it downloads its own dependencies, jars and wheels, for Python up to 3.14
+        _in_release(root, root / "inventory/lab.yml", "make", "dist", "PYTHON=/usr/bin/python3")
     return root
 
 

@@ -50,12 +50,12 @@ def test_a_cluster_is_deployed_and_updated_from_bundles_alone(node, figure):
         return re.sub(r"(?m)^standfastctl (deploy|roll)$", r"\g<0> --yes", block)
 
     def bundle(*options):
-        made = make_bundle(node.home, f"--python={pythons}", *options)
+        made = make_bundle(node.home, f"--python={python}", *options)
         made.replace(node.home / "standfast-1.run")
 
     version = "python3 -c 'import sys; print(*sys.version_info[:2], sep=\".\")'"
-    node.run(f"{version}; {ssh} kafka1 {shlex.quote(version)}")
-    pythons = ",".join(node.said.split())
+    node.run(f"{ssh} kafka1 {shlex.quote(version)}")
+    python = node.said.strip()
     assert node.routes() == [str(plan.network)]
     beyond = f"timeout 5 bash -c ': < /dev/tcp/{plan.uplink_addresses[0]}/53'"
     for command in (beyond, *(f'{ssh} {host} "{beyond}"' for host in cluster.hosts)):

@@ -10,6 +10,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from contextlib import nullcontext, suppress
 from pathlib import Path
@@ -36,6 +37,8 @@ class User:
         for program in Path("/usr/bin").iterdir():
             if not program.name.startswith(("java", "mvn")):
                 (home / "bin" / program.name).symlink_to(program)
+        (home / "bin/python3.15").unlink(missing_ok=True)
+        (home / "bin/python3.15").symlink_to(Path(sys.executable).resolve())
         self.environment = {k: v for k, v in os.environ.items() if INHERITED.fullmatch(k)}
         self.environment |= {"HOME": str(home), "USER": name, "LOGNAME": name}
         self.environment |= {"PATH": f"{home}/.local/bin:{home}/bin", "PIPX_HOME": f"{home}/pipx"}
@@ -90,7 +93,8 @@ def user():
 def test_a_git_url_installs_the_same_files(user):
     commit = "git -c user.name=test -c user.email=test@example.invalid commit -qm test"
     user.run(f"git init -q; git add .; {commit}", "moved")
-    script = """python3 -m venv venv; venv/bin/pip install -q --no-compile "git+file://$HOME/moved"
+    script = """python3.15 -m venv venv
+        venv/bin/pip install -q --no-compile "git+file://$HOME/moved"
         venv/bin/standfastctl init from-git
         diff -r -x __pycache__ {venv,pipx/venvs/*ctl}/lib/*/site-packages/standfastctl
     """

@@ -8,7 +8,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
@@ -18,7 +18,6 @@ from standfastctl.demo import fab
 from standfastctl.demo.hosts import Unit, units
 from standfastctl.demo.wait import LONG, NotYet, wait_until
 
-T = TypeVar("T")
 Figure = Callable[..., None]
 figures: dict[str, str] = {}
 
@@ -32,7 +31,7 @@ def measured(what: str, seconds: float, target: float | None = None) -> None:
     figures[what] = f"{seconds:.2f} s{beside}"
 
 
-def everywhere(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
+def everywhere[T](names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
     """`work(name)` for every machine at once. Raises OSError where one cannot be asked."""
     answers = {}
     for name, answer in connect.each(names, work).items():

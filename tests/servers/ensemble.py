@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from standfastctl.archives import providers
 from standfastctl.archives.artifacts import crypto_place
@@ -30,7 +30,6 @@ from standfastctl.connect import ROOT, authority
 from standfastctl.queries import ask
 from standfastd.servers.ask import servers
 
-T = TypeVar("T")
 ARCHIVE = ROOT / "build/dist/zookeeper-3.9.7.tar"
 KAFKA = ARCHIVE.with_name("kafka-3.9.2.tar")
 QUICK = (
@@ -175,7 +174,7 @@ def until(there: Callable[[], object]) -> None:
         time.sleep(0.1)
 
 
-def eventually(ask: Callable[[], T]) -> T:
+def eventually[T](ask: Callable[[], T]) -> T:
     """The first answer that is neither empty nor an OSError."""
     end = time.monotonic() + PATIENCE
     while time.monotonic() < end:

@@ -2,21 +2,25 @@
 
 import os
 import shutil
-import sys
+import subprocess
 from pathlib import Path
 
-from standfastctl.archives import pytree, stamp
+from standfastctl.archives import artifacts, pytree, stamp
 from standfastctl.connect import ROOT
 
 RECIPES = ROOT / "inventory/scripts"
-PYTHON = "{}.{}".format(*sys.version_info)
+# As on a host, the system's own. Quix Streams' rocksdict has no wheel for Python 3.15.
+PYTHON = "/usr/bin/python3"
 
 
 def pythonpath(framework: str, folder: Path) -> str:
-    """Unpack a recipe's locked packages below `folder`. Returns a PYTHONPATH in which they come
-    before Standfast's own, as on a host. Raises BuildError.
+    """Unpack a recipe's locked packages below `folder`, and the hosts' own into `folder`/host.
+    Returns a PYTHONPATH with both, in a host's order. Raises BuildError.
     """
-    tar = stamp.CACHE / f"{framework}-{pytree.tag(PYTHON)}.tar"
-    pytree.build_tree(RECIPES / framework / "requirements.lock", PYTHON, tar)
+    asked = [PYTHON, "-c", "import sys; print(*sys.version_info[:2], sep='.', end='')"]
+    version = subprocess.check_output(asked, text=True, timeout=60)
+    tar = stamp.CACHE / f"{framework}-{pytree.tag(version)}.tar"
+    pytree.build_tree(RECIPES / framework / "requirements.lock", version, tar)
     shutil.unpack_archive(tar, folder / framework)
-    return os.pathsep.join(map(str, [folder / framework / "lib", ROOT / "consumers"]))
+    shutil.unpack_archive(artifacts.host_archive(version, pytree.PROCESSOR), folder / "host")
+    return os.pathsep.join(str(folder / tree / "lib") for tree in (framework, "host"))

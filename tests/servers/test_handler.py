@@ -517,7 +517,7 @@ def test_balances_are_exact_after_crashes_before_and_after_every_statement(
                 assert outcome.error is None
                 at += len(outcome.records)
                 dead |= {amounts[r.sequence] for r, _ in outcome.letters}
-        except (Crash, AssertionError):  # the second is the driver's, in a pipeline that crashed
+        except Crash, AssertionError:  # the second is the driver's, in a pipeline that crashed
             if len(crashes) == before:
                 raise
             at = max(0, at - chance.randrange(4))

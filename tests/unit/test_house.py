@@ -160,6 +160,24 @@ def test_the_control_nodes_package_has_few_files_beside_its_folders_and_all_are_
     assert {path.parent.relative_to(ROOT) for path in package.glob("*/*.py")} <= set(PLACES)
 
 
+def test_ruff_holds_each_script_that_is_sent_to_the_machines_to_their_oldest_python():
+    """Such a script has a main block, and imports nothing of the control node's."""
+    here = {"standfastctl.bundle.install", "standfastctl.lab.time_server"}
+    here |= {"standfastctl.tasks.trial.start"}
+    sent = [
+        path
+        for name, path in product().items()
+        if name.startswith(("standfastctl.", "roles.")) and name not in here
+        if "\nif __name__" in path.read_text("utf-8")
+        if not any(one.startswith("standfastctl.") for one in imported_by(path))
+    ]
+    assert ROOT / "standfastctl/queries/look.py" in sent
+    for path in (*sent, ROOT / "standfastd/__main__.py", ROOT / "consumers/standfast/clients.py"):
+        command = [sys.executable, "-m", "ruff", "check", "--stdin-filename", path]
+        done = subprocess.run(command, input=b"type A = int\n", capture_output=True, timeout=60)
+        assert b"on Python 3.11" in done.stdout, f"add {path} to per-file-target-version"
+
+
 def test_no_product_code_lies_under_tests_but_the_checks():
     checks = list((ROOT / "tests/verify").rglob("*.py"))
     assert {p.stem for p in checks if not p.stem.startswith("test_")} <= {"__init__", "conftest"}

@@ -6,7 +6,6 @@ import ipaddress
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TypeVar
 
 from standfastctl.cluster.inventory.check_applications import check_applications
 from standfastctl.cluster.inventory.check_network import check_network, ports_in_use
@@ -26,7 +25,6 @@ BUILT = "build/dist"  # where Standfast puts the archives that it builds from pi
 LEAST_HEAP = {"kafka": 256, "zookeeper": 64, "controller": 128}
 MOST_HEAP = 64  # GiB; beyond that the page cache uses memory better, and GC pauses grow
 TAKEN = re.compile(r"standfast|name|host|get|dict|(ssh)?_.*")  # in a role's `host.data`
-K = TypeVar("K")
 
 
 def check(d: Draft) -> None:
@@ -128,7 +126,7 @@ def _entries(d: Draft) -> list[tuple[str, str, Mapping[str, object]]]:
     ]
 
 
-def _taken(d: Draft, by: dict[K, str], key: K, name: str, path: str) -> None:
+def _taken[K](d: Draft, by: dict[K, str], key: K, name: str, path: str) -> None:
     if key in by:
         d.problem(path, f"{key} is taken by {by[key]}")
     else:

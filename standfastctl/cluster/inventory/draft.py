@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_args
+from typing import Annotated, Any, get_args
 
 from pydantic import Field
 
@@ -14,7 +14,6 @@ from standfastctl.cluster import fields, model
 from standfastctl.cluster.inventory.fit import fit, values
 from standfastctl.cluster.problems import Problem, no_such, shown
 
-E = TypeVar("E")
 REQUIRED = ("name", "promise", "hosts", "kafka", "topics", "consumers")
 OPTIONAL = (
     "lab", "hardened", "foreign", "guest", "witnesses", "databases", "ports", "firewall", "sinks",
@@ -103,7 +102,7 @@ class Draft:
         """Note that something is wrong at `path`."""
         self.problems.append(Problem(path, message))
 
-    def fit(self, entry: type[E], raw: object, path: str, name: str | None = None) -> E | None:
+    def fit[E](self, entry: type[E], raw: object, path: str, name: str | None = None) -> E | None:
         """Convert `raw`, found at `path`, to an `entry`; or add problems and return None."""
         own = {} if name is None else {"name": name}
         return fit(entry, raw, path, self.problems, self.root, **own)
@@ -234,7 +233,7 @@ def _name(d: Draft, value: object, path: str, pattern: str, also: str) -> str | 
     return value
 
 
-def _one(d: Draft, key: str, entry: type[E]) -> E | None:
+def _one[E](d: Draft, key: str, entry: type[E]) -> E | None:
     if d.raw.get(key) in (None, {}) and key in d.required:
         return None  # _sections has said so
     return d.fit(entry, d.raw.get(key), key)
@@ -247,7 +246,7 @@ def _entries(d: Draft, section: str) -> Mapping[str, Any]:
     return d.entries(section)
 
 
-def _each(d: Draft, section: str, entry: type[E]) -> dict[str, E | None]:
+def _each[E](d: Draft, section: str, entry: type[E]) -> dict[str, E | None]:
     return {
         name: d.fit(entry, raw, f"{section}.{name}", name)
         for name, raw in _entries(d, section).items()

@@ -10,7 +10,7 @@ import dataclasses
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar, cast, get_type_hints
+from typing import Any, cast, get_type_hints
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, create_model
 from pydantic_core import ErrorDetails
@@ -18,7 +18,6 @@ from pydantic_core import ErrorDetails
 from standfastctl.cluster.fields import setting
 from standfastctl.cluster.problems import Problem, no_such, shown
 
-E = TypeVar("E")
 STRICT = ConfigDict(strict=True)  # no type is guessed
 
 
@@ -39,7 +38,7 @@ def _model(entry: Any) -> type[BaseModel]:
     return create_model(entry.__name__, __config__=STRICT, **fields)
 
 
-def fit(
+def fit[E](
     entry: type[E], raw: object, path: str, problems: list[Problem], root: Path, **name: str
 ) -> E | None:
     """Convert `raw` to an `entry`, with its `name` if it has one. If it is invalid, add every

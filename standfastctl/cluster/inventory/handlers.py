@@ -37,7 +37,7 @@ def unusable(handler: Handler, files: Mapping[str, ProgramFile]) -> str:
     try:
         with warnings.catch_warnings(action="ignore"):
             bound = list(_bindings(ast.parse(files[place].content())))
-    except (SyntaxError, ValueError, RecursionError):
+    except SyntaxError, ValueError, RecursionError:
         return ""  # the hosts' Python may be newer; the deploy shows a real error
     own = [node for known, node in bound if known in (name, "*", "__getattr__")]
     if not own:

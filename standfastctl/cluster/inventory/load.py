@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from standfastctl.cluster.inventory import check_machines, check_settings, check_unsupported
 from standfastctl.cluster.inventory.draft import Draft, draft
@@ -12,7 +12,6 @@ from standfastctl.cluster.inventory.extend import merged
 from standfastctl.cluster.model import Alert, Cluster, Controller, Topic
 from standfastctl.paths import PROJECT
 
-E = TypeVar("E")
 CANARY = "standfast.canary"
 
 
@@ -75,5 +74,5 @@ def _cluster(d: Draft, path: Path, risks: dict[str, str]) -> Cluster:
     )
 
 
-def _all(entries: Mapping[str, E | None]) -> dict[str, E]:
+def _all[E](entries: Mapping[str, E | None]) -> dict[str, E]:
     return {name: entry for name, entry in entries.items() if entry is not None}

@@ -194,7 +194,7 @@ def _value(node: yaml.Node, path: str, problems: list[Problem], above: tuple[int
                 return int(node.value)
             if node.tag == _FLOAT:
                 return float(node.value)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             pass  # an explicit tag on something else: refused below
     problems.append(Problem(path, f"must be plain YAML, has the tag {node.tag} (line {line})"))
     return None

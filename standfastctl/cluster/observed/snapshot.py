@@ -38,7 +38,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -62,7 +62,6 @@ from standfastctl.cluster.observed.seen import (
 )
 
 Answer = Mapping[str, Any]
-T = TypeVar("T")
 NONSENSE = "an invalid response"
 MISSHAPEN = (KeyError, ValueError, TypeError, AttributeError)  # what reading such an answer raises
 LAST_STAND = "/standfast/last-stand"  # in ZooKeeper: the guardians' record
@@ -283,7 +282,7 @@ def _offsets(found: Mapping[str, Mapping[str, int]]) -> dict[str, dict[int, int]
     return {topic: {int(p): int(n) for p, n in of.items()} for topic, of in found.items()}
 
 
-def _read(parse: Callable[[Answer], T], answer: Answer, complain: Callable[[str], T]) -> T:
+def _read[T](parse: Callable[[Answer], T], answer: Answer, complain: Callable[[str], T]) -> T:
     try:
         return complain(str(answer["complaint"])) if "complaint" in answer else parse(answer)
     except MISSHAPEN as error:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 
 @dataclass(frozen=True)
@@ -14,10 +13,7 @@ class Told:
     hosts: tuple[str, ...]
 
 
-T = TypeVar("T", bound=Told)
-
-
-def folded(rows: Iterable[T]) -> list[T]:
+def folded[T: Told](rows: Iterable[T]) -> list[T]:
     """Merge the rows that differ only in their hosts into one, with all these hosts in order."""
     hosts: dict[T, list[str]] = {}
     for row in rows:

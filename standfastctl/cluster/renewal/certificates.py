@@ -162,7 +162,7 @@ def signed_by(found: x509.Certificate, authority: str) -> bool:
     """Whether `authority` (its certificate as PEM) signed the certificate `found`."""
     try:
         found.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.encode()))
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 

@@ -114,7 +114,7 @@ def check_claim(cluster: Cluster, path: Path) -> bool:
         found = json.loads(file.read_text("utf-8"))
         if (version := int(found["format"])) <= FORMAT:  # a newer one may have other keys
             name, addresses = found["cluster"], set(found["addresses"])
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise OSError(f"{file} cannot be read ({error}): remove it; a deploy writes it") from None

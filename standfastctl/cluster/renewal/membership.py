@@ -64,7 +64,7 @@ def recorded(seen: MachineSeen) -> Record:
         lists = (tuple(map(str, found[key])) for key in ("authorities", "applications"))
         handed_out = {name: int(at) for name, at in found["handed_out"].items()}
         return Record(str(found["cluster"]), next(lists), next(lists), handed_out)
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return Record()
 
 

@@ -40,6 +40,6 @@ def _counts(
         try:
             if place[0] in topics and (count := int(json.loads(metadata)[key])):
                 found[place] = count
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             continue  # somebody else committed it
     return found

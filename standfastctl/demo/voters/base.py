@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
+
+lazy from confluent_kafka.admin import AdminClient
 
 from standfast.common.servers import questions
 from standfastctl.cluster.model import Cluster
 from standfastctl.demo import hosts
 from standfastctl.demo.wait import LONG, NotYet, wait_until
-
-if TYPE_CHECKING:
-    from confluent_kafka.admin import AdminClient
 
 PATIENCE = 1.0  # seconds for one voter's answer
 TRIES = 4  # comparisons of the voters' content before a difference counts

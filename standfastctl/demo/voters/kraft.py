@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from confluent_kafka.admin import AdminClient
 
 from standfastctl.cluster.files.layout import METADATA
 from standfastctl.cluster.model import CONTROLLER, Cluster
@@ -12,9 +14,6 @@ from standfastctl.demo.digests import digests
 from standfastctl.demo.voters.base import PATIENCE, TRIES, Registered, Vote, Voters
 from standfastd.kraft import notes
 from standfastd.kraft.controllers import Controllers, describe
-
-if TYPE_CHECKING:
-    from confluent_kafka.admin import AdminClient
 
 LOG = "__cluster_metadata-0"
 

@@ -7,7 +7,11 @@ import json
 import shlex
 import time
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+
+lazy from confluent_kafka import KafkaException
+lazy from confluent_kafka.admin import AdminClient
+lazy from kazoo.client import KazooClient
+lazy from kazoo.exceptions import NoNodeError
 
 from standfast import clients
 from standfast.common.servers import questions
@@ -16,10 +20,6 @@ from standfastctl.cluster.files.layout import STANDFAST
 from standfastctl.cluster.observed.snapshot import LAST_STAND
 from standfastctl.demo.voters.base import PATIENCE, TRIES, Registered, Vote, Voters
 from standfastd.servers import registered
-
-if TYPE_CHECKING:
-    from confluent_kafka.admin import AdminClient
-    from kazoo.client import KazooClient
 
 MOST = 5  # paths that are named
 
@@ -38,8 +38,6 @@ class ZooKeeper(Voters):
         return Vote(lines.get("Mode", ""), *divmod(int(lines.get("Zxid", "0"), 16), 2**32))
 
     def controller(self, admin: AdminClient) -> str:
-        from confluent_kafka import KafkaException
-
         try:
             number = admin.list_topics(timeout=3 * PATIENCE).controller_id
         except KafkaException as error:
@@ -90,8 +88,6 @@ class ZooKeeper(Voters):
 
 
 def _registered(client: KazooClient) -> Registered:
-    from kazoo.exceptions import NoNodeError
-
     # Sync first: a lagging voter's answer may be older than the ledger it is judged against.
     client.sync_async("/brokers").get(timeout=PATIENCE)
     ids = client.get_children_async("/brokers/ids")
@@ -121,8 +117,6 @@ def _registered(client: KazooClient) -> Registered:
 
 def tree(address: str) -> dict[str, str]:
     """Return {path: data digest and version} of a voter's persistent nodes. Raises OSError."""
-    from kazoo.exceptions import NoNodeError
-
     client = clients.zookeeper([address], timeout=10)
     found: dict[str, str] = {}
     try:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from standfast import clients
 from standfast.collector.audit.together import Audit, together
@@ -34,7 +34,6 @@ from standfastctl.tasks.times import moment
 SECONDS = 600.0  # for one host to read a small log, and its part of the sink
 PARTITION = 0.2  # seconds more for each partition: its first fetch
 SLOWEST = 1e6  # bytes of log per second: the slowest reading that the audit waits for
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -250,7 +249,7 @@ def printed(
     )
 
 
-def on_its_hosts(cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[str, T | OSError]:
+def on_its_hosts[T](cluster: Cluster, name: str, ask: Callable[[str], T]) -> dict[str, T | OSError]:
     """Call `ask(host)` for all hosts if each has its own sink (SQLite), or for the
     first that answers (PostgreSQL). Returns each host's answer, or its OSError.
     """

@@ -15,7 +15,9 @@ from abc import ABC, abstractmethod
 from collections import Counter
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from confluent_kafka import Message
 
 from standfast.common.lines import json_line
 from standfast.errors import Failure, UserError
@@ -24,9 +26,6 @@ from standfast.feed.sender import Sender
 from standfast.textfile import sync_folder
 from standfastctl.cluster.model import Cluster
 from standfastctl.errors import RemoteError
-
-if TYPE_CHECKING:
-    from confluent_kafka import Message
 
 REPLAYED_HEADER = "standfast-replayed"  # "topic/partition/offset" of the record it is a copy of
 AGAIN = "standfastctl status; then the same command again"  # the next step if Kafka fails

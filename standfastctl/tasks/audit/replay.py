@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from rich.console import Console
 from rich.progress import Progress
 from rich.text import Text
+lazy from confluent_kafka import KafkaException, TopicPartition
 
 from standfast.collector.audit.audit import MARGIN, TRANSACTION, opened
 from standfast.collector.audit.compare import Topic
@@ -124,8 +125,6 @@ def topics(cluster: Cluster, wanted: set[str]) -> Mapping[str, int]:
     """Return each topic's number of partitions. Ask up to three times for the `wanted` topics: a
     broker that has just started may not know them yet.
     """
-    from confluent_kafka import KafkaException
-
     found: dict[str, int] = {}
     for _ in range(3):
         try:
@@ -214,8 +213,6 @@ def held_back(cluster: Cluster, log: TopicLog, asked: Asked) -> list[str]:
     """Return a sentence for each open transaction that hides requested records. Raises OSError if
     that cannot be determined.
     """
-    from confluent_kafka import KafkaException
-
     topic = Topic(asked.topic, "", until=asked.until)
     consumer, peek = (
         connect.consumer(
@@ -245,8 +242,6 @@ def begins(cluster: Cluster, log: TopicLog) -> dict[int, int | None]:
     """Return the time (Unix ms) of the oldest record left in each partition that has deleted some,
     or None for one that is now empty. Unreadable partitions are left out.
     """
-    from confluent_kafka import KafkaException, TopicPartition
-
     places = [TopicPartition(log.topic, n, first) for n, first in log.firsts.items() if first > 0]
     consumer = connect.consumer(cluster, "standfast-reading", enable_partition_eof="true")
     try:

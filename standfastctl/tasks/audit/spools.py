@@ -15,6 +15,7 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
+lazy from confluent_kafka import KafkaException
 
 from standfast.collector.audit.account import Account, Held, account
 from standfast.collector.audit.together import Audit
@@ -172,15 +173,16 @@ def _held_by_all(tallies: Sequence[Tally], spool: SpoolState) -> Held:
 
     stored = [numbers(one, "sequences") for one in tallies]
     dead = [numbers(one, "dead_letter_sequences") for one in tallies]
-    return Held(reduce(and_, stored), reduce(and_, map(or_, stored, dead)) - reduce(and_, stored))
+    return Held(
+        reduce(and_, stored),
+        reduce(and_, map(or_, stored, dead, strict=True)) - reduce(and_, stored),
+    )
 
 
 def uncollected(cluster: Cluster, topic: str, audit: Audit) -> dict[str, Ranges]:
     """Return the numbers in the log from the audited collector's position on, by feed. Raises
     OSError or Failure if they cannot all be read.
     """
-    from confluent_kafka import KafkaException
-
     positions = {p.number: p.committed for p in audit.partitions if p.topic == topic}
     found: defaultdict[str, Gather] = defaultdict(Gather)
     # A feed uses no transactions, so its records count even behind another's open transaction.

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from itertools import zip_longest
 
+lazy from confluent_kafka import KafkaException
+
 from standfast.common.servers.stretches import Stretches
 from standfast.records import Place
 from standfastctl import connect
@@ -20,8 +22,6 @@ def stored_at(
     """Return the records' timestamps (Unix ms) by partition and offset, without those that cannot
     be read.
     """
-    from confluent_kafka import KafkaException
-
     found: dict[tuple[Place, int | None], int] = {}
     if not offsets:
         return found

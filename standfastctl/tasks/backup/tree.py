@@ -7,15 +7,16 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from kazoo.client import KazooClient
+lazy from kazoo.exceptions import NoNodeError
+lazy from kazoo.security import OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, make_acl
 
 from standfast import clients
 from standfastctl.cluster.recovery.tree import MOMENTS
 from standfastctl.errors import CommandError, RemoteError
 from standfastd.servers import registered
-
-if TYPE_CHECKING:
-    from kazoo.client import KazooClient
 
 ANSWER = 10.0  # seconds for an answer of ZooKeeper's
 ANY = -1  # whatever version a node has
@@ -28,8 +29,6 @@ def read(servers: Iterable[str]) -> dict[str, Any]:
     """Return every node that outlasts a restart, by path, as ZooKeeper's leader has it. A node's
     content is a JSON object or a text. Raises OSError.
     """
-    from kazoo.exceptions import NoNodeError
-
     found: dict[str, Any] = {}
     with session(servers) as client:
         client.sync_async("/").get(timeout=ANSWER)
@@ -64,8 +63,6 @@ def write(servers: Iterable[str], nodes: Mapping[str, Any], owner: str = "") -> 
     """Create these nodes, or set their content. With TLS, `owner` is the brokers' subject: only
     they may change the new nodes, and read the HIDDEN ones. Raises OSError.
     """
-    from kazoo.security import READ_ACL_UNSAFE, make_acl
-
     contents = {path: _bytes(content) for path, content in nodes.items()}
     folders = {str(folder) for path in nodes for folder in PurePosixPath(path).parents}
     paths = sorted({*folders, *nodes} - {"/"})  # parents before children
@@ -95,9 +92,6 @@ def hand_over(servers: Iterable[str], owner: str, without: Iterable[str] = ()) -
     """Give every node the ACLs that `write` gives for `owner`, the brokers' subject; "" opens the
     tree to everybody. The nodes in `without` are deleted first. Raises OSError.
     """
-    from kazoo.exceptions import NoNodeError
-    from kazoo.security import OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, make_acl
-
     own = [make_acl("x509", owner, all=True)] if owner else OPEN_ACL_UNSAFE
     with session(servers) as client:
         for path in without:

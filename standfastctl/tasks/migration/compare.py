@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from collections import Counter
 
+lazy from confluent_kafka import KafkaException
+
 from standfast.common.formats import few
 from standfast.deadlines import stretched
 from standfast.supervision import turns
@@ -100,8 +102,6 @@ def positions(cluster: Cluster) -> Facts:
 
 
 def _positions(cluster: Cluster) -> Facts:
-    from confluent_kafka import KafkaException
-
     admin, seconds, found = connect.admin(cluster), stretched(ANSWER), Facts()
     try:
         topics = admin.list_topics(timeout=seconds).topics

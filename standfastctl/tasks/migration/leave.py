@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from kazoo.client import KazooClient
 
 from standfast.common.formats import few, place_of
 from standfastctl import connect, tasks
@@ -22,9 +24,6 @@ from standfastd.quorum.migrating import CONTROLLER as CLAIM
 from standfastd.quorum.migrating import MIGRATION, ruler
 from standfastd.quorum.registry import EPOCH
 from standfastd.servers import registered
-
-if TYPE_CHECKING:
-    from kazoo.client import KazooClient
 
 UNIT, BLOCK = UNITS[CONTROLLER], "/latest_producer_id_block"
 # While the controllers are stopped and still hold ZooKeeper's claim, no dead leader is replaced. So

@@ -107,7 +107,7 @@ def _may_be_replaced(path: Path) -> bool:
             return True
         with tarfile.open(path) as tar:
             return bool((first := tar.next()) and first.name.startswith("support-"))
-    except (OSError, EOFError, tarfile.TarError):
+    except OSError, EOFError, tarfile.TarError:
         return False
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Collection, Iterable, Iterator
-from typing import TypeVar
 
 from rich.console import Console
 from rich.text import Text
@@ -16,7 +15,6 @@ from standfastctl.cluster.plan.plan import LISTED, Plan
 from standfastctl.cluster.plan.steps import Change, Step
 from standfastctl.paths import with_manual_paths
 
-T = TypeVar("T")
 COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 KINDS = {  # of steps, each with its title
     "restarts": "Needs a restart: the roll restarts one process at a time",
@@ -51,7 +49,7 @@ class _Sheet:
         )  # fmt: skip
         self.out.print(Text(shown, style=style), soft_wrap=True)
 
-    def section(self, title: str, rows: Collection[T], style: str = "bold") -> Collection[T]:
+    def section[T](self, title: str, rows: Collection[T], style: str = "bold") -> Collection[T]:
         """Print the title where there are rows; returns the rows."""
         if rows:
             self.out.print()

@@ -7,7 +7,8 @@ replica.lag.time.max.ms, while no write is acknowledged.
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
+
+lazy from confluent_kafka import Producer
 
 from standfast.deadlines import stretched
 from standfastctl import connect
@@ -16,9 +17,6 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import Snapshot
 from standfastctl.cluster.roll import gates
 from standfastd.probe.canary import PATIENCE, SETTINGS
-
-if TYPE_CHECKING:
-    from confluent_kafka import Producer
 
 
 def unacknowledged(cluster: Cluster, seen: Snapshot, host: str) -> list[Finding]:

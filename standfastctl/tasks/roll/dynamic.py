@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING
+
+lazy from confluent_kafka import ElectionType, KafkaException, TopicPartition
+lazy from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
 from standfast.deadlines import CONNECT, answering, stretched
 from standfastctl import connect
@@ -11,9 +13,6 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed.seen import TopicsSeen
 from standfastctl.errors import CommandError
 from standfastd.servers.ask_kafka import words
-
-if TYPE_CHECKING:
-    from confluent_kafka.admin import AdminClient
 
 
 class Declined(CommandError):
@@ -31,9 +30,6 @@ def alter_topic(cluster: Cluster, topic: str, settings: Mapping[str, str | None]
 
 
 def _alter(cluster: Cluster, kind: str, name: str, settings: Mapping[str, str | None]) -> None:
-    from confluent_kafka import KafkaException
-    from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
-
     entries = [
         ConfigEntry(setting, value, incremental_operation=AlterConfigOpType.SET)
         if value is not None
@@ -65,11 +61,9 @@ def elect_preferred(cluster: Cluster, topics: TopicsSeen) -> None:
 
 def elect(admin: AdminClient, partitions: Iterable[tuple[str, int]]) -> None:
     """As elect_preferred, for these partitions: each a topic and a number."""
-    from confluent_kafka import ElectionType, KafkaException, TopicPartition
-
     astray = [TopicPartition(topic, number) for topic, number in partitions]
     try:
         # No request_timeout: confluent-kafka 2.16 fails on it with a SystemError.
         admin.elect_leaders(ElectionType.PREFERRED, astray).result(stretched(CONNECT))
-    except (KafkaException, TimeoutError):
+    except KafkaException, TimeoutError:
         return

@@ -7,7 +7,6 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
-from typing import TypeVar
 
 from rich.table import Table
 
@@ -20,7 +19,6 @@ from standfastctl.tasks.topics.text import local_time, safe
 from standfastd.retention.rule import Policy
 from standfastd.retention.usage import Usage, ends_of, usage
 
-T = TypeVar("T")
 NEXT = "standfastctl status"
 
 
@@ -64,5 +62,5 @@ def table(topics: Mapping[str, Usage]) -> Table:
     return shown
 
 
-def _cell(value: T | None, form: Callable[[T], str] = "{:,}".format) -> str:
+def _cell[T](value: T | None, form: Callable[[T], str] = "{:,}".format) -> str:
     return "unknown" if value is None else form(value)

@@ -57,5 +57,5 @@ def local_time(at: int | None, unit: str = "milliseconds") -> str:
     """Format a timestamp (Unix ms) in this machine's time zone."""
     try:
         return datetime.fromtimestamp(at / 1000).isoformat(" ", unit) if at else "-"
-    except (OSError, OverflowError, ValueError):  # a producer may set any number
+    except OSError, OverflowError, ValueError:  # a producer may set any number
         return f"{at} ms"

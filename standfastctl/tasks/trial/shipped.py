@@ -124,6 +124,5 @@ def _unpack_requirements(handler: Handler, folder: Path) -> Path:
     libc, version = platform.libc_ver()
     glibc = int(version.split(".")[1]) if libc == "glibc" else pytree.GLIBC
     with tarfile.open(script_archive(handler, python, pytree.PROCESSOR, glibc)) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder)
     return folder / "lib"

@@ -110,7 +110,7 @@ def named(cluster: Cluster, voters: Voters) -> dict[str, str]:
             try:
                 found[address] = connect.run(cluster, name, f"getent hosts {address}").split()[1]
                 break
-            except (OSError, IndexError):
+            except OSError, IndexError:
                 continue
     return found
 

@@ -1,7 +1,6 @@
 """The recipes for FastStream and Quix Streams lose nothing, with a script's own rights."""
 
 import subprocess
-import sys
 from contextlib import closing, contextmanager
 from dataclasses import replace
 
@@ -75,7 +74,8 @@ class Recipe:
     @contextmanager
     def running(self):
         """Run it, and end it with SIGKILL."""
-        command = [sys.executable, "-S", frameworks.RECIPES / self.name / "forward.py", self.target]
+        program = frameworks.RECIPES / self.name / "forward.py"
+        command = [frameworks.PYTHON, "-S", program, self.target]
         with subprocess.Popen(command, env=self.environment, cwd=self.environment["HOME"]) as one:
             try:
                 yield one

@@ -24,15 +24,15 @@ MODULES = {
 }
 
 
-def make(folder, library="SAYS = 'first'", python=PYTHON, processor=MACHINE):
+def make(folder, library="SAYS = 'first'", processor=MACHINE):
     with ZipFile(wheel := folder / "all-1-py3-none-any.whl", "w") as packed:
         for name, text in {**MODULES, "all-1.data/platlib/confluent_kafka.py": library}.items():
             packed.writestr(name, text)
     (archive := folder / "host.tar").write_text("a tree")
     stamp.note(archive, "its inputs")
-    options = {"python": [python], "processor": [processor], "requirements": []}
+    options = {"python": [PYTHON], "processor": [processor], "requirements": []}
     with (folder / "a bundle.run").open("w+b") as file:
-        bundle.write(file, options, {f"{python} {processor}": [wheel]}, [archive])
+        bundle.write(file, options, {processor: [wheel]}, [archive])
     return folder / "a bundle.run"
 
 
@@ -102,13 +102,15 @@ def test_a_spoilt_file_is_named_before_anything_is_written(tmp_path, home, spoil
     assert words in said
 
 
-@pytest.mark.parametrize(
-    ("other", "words"),
-    [({"python": "3.99"}, "--python="), ({"processor": "z80"}, f"--processor=z80,{MACHINE}")],
-)
-def test_a_bundle_for_another_control_node_names_the_option(tmp_path, home, other, words):
-    code, said = install(make(tmp_path, **other), home)
-    assert (code, words in said, list(home.iterdir())) == (1, True, [])
+def test_a_bundle_for_another_processor_names_the_option(tmp_path, home):
+    code, said = install(make(tmp_path, processor="z80"), home)
+    assert (code, f"--processor=z80,{MACHINE}" in said, list(home.iterdir())) == (1, True, [])
+
+
+def test_a_control_node_with_another_python_is_told_which_it_needs(tmp_path, home, monkeypatch):
+    monkeypatch.setattr(bundle, "CONTROL_PYTHON", "3.99")
+    code, said = install(make(tmp_path), home)
+    assert (code, "found no Python 3.99" in said, list(home.iterdir())) == (1, True, [])
 
 
 def test_another_installations_command_is_left_alone(tmp_path, home):

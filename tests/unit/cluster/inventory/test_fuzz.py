@@ -52,7 +52,7 @@ def put(tree: Any, path: tuple[Any, ...], value: Any) -> Any:
     copy = tree.copy() if isinstance(tree, dict | list) else {}
     try:
         copy[path[0]] = put(copy[path[0]], path[1:], value)
-    except (KeyError, IndexError, TypeError):
+    except KeyError, IndexError, TypeError:
         return tree  # an earlier change took this place away
     return copy
 
