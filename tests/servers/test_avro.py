@@ -2,20 +2,21 @@
 
 import json
 import shutil
+import sysconfig
 
 import yaml
 
 from standfastctl.archives import pytree, stamp
 from standfastctl.paths import HOME
-from tests.servers.frameworks import PYTHON, RECIPES
+from tests.servers.frameworks import RECIPES
 from tests.unit.try_base import block, tried
 
 
 def test_the_pages_handler_passes_its_cases(tmp_path):
     page, lock = "docs/develop/avro.md", RECIPES / "avro/requirements.lock"
     # A project's own cache would download it all again.
-    name = f"billing-{pytree.tag(PYTHON)}.tar"
-    pytree.build_tree(lock, PYTHON, stamp.CACHE / "avro" / name)
+    python = sysconfig.get_python_version()
+    pytree.build_tree(lock, python, stamp.CACHE / "avro" / f"billing-{pytree.tag(python)}.tar")
     shutil.copytree(stamp.CACHE / "avro", tmp_path / "build/dist")
     files = {
         "app/orders.py": block(page, "python"),
