@@ -28,7 +28,8 @@ def restart(service: str, unit: str, fingerprint: str) -> str:
         link(service, fingerprint, "current"),
         SYNC,
         "systemctl daemon-reload",
-        f"systemctl reset-failed {unit}",
+        # It only zeroes the count of restarts. Debian's SELinux policy denies it for a linked unit.
+        f"{{ systemctl reset-failed {unit} 2>/dev/null || true; }}",
         f"systemctl restart --no-block {unit}",
     )
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+import subprocess
 from dataclasses import replace
 from operator import length_hint
 from types import SimpleNamespace
@@ -238,6 +240,14 @@ def test_a_programs_last_line_stands_in_for_an_error(monkeypatch, service, found
     step = SimpleNamespace(service=service, unit="some.service", host="kafka1")
     said = Stepper.last_words(SimpleNamespace(cluster=verify_base.lab()), step, 0)
     assert [finding.found for finding in said] == found
+
+
+def test_a_restart_goes_on_where_selinux_denies_the_reset_of_its_unit():
+    denying = 'systemctl() { echo "$1"; [ "$1" != reset-failed ]; }; '
+    ends = commands.restart("kafka", "kafka.service", "new").partition(commands.SYNC)[2]
+    script = shlex.split(f"'{ends}")[0]
+    said = subprocess.check_output(["sh", "-c", f"{denying}true{script}"], text=True, timeout=60)
+    assert said.split() == ["daemon-reload", "reset-failed", "restart"]
 
 
 def test_a_step_flushes_its_link_and_not_the_brokers_disk():
