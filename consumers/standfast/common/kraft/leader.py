@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 AGAIN = 0.1  # seconds between two requests to a controller, while no leader is confirmed
 NOT_LEADER, NOT_CONTROLLER, FENCED_EPOCH, UNKNOWN_EPOCH = 6, 41, 74, 75
+INVALID_UPDATE_VERSION = 95  # of a partition, and with Kafka's own reason of a feature
 _ERRORS = {
     NOT_LEADER: "it does not lead the quorum",
     31: "this identity is no super user of the controllers",
@@ -35,7 +36,7 @@ _ERRORS = {
     FENCED_EPOCH: "there is a newer leader epoch",
     UNKNOWN_EPOCH: "it is in an older epoch",
     77: "the broker has another registration",
-    95: "the partition has changed",
+    INVALID_UPDATE_VERSION: "the partition has changed",
     107: "a member is fenced, is shutting down, or has restarted",
 }
 
@@ -44,7 +45,8 @@ class Declined(OSError):
     """A controller answered with Kafka's error `code`."""
 
     def __init__(self, code: int, why: str | None = None, about: str = "") -> None:
-        why = _ERRORS.get(code, why) or "no reason"
+        if not (why and code == INVALID_UPDATE_VERSION):
+            why = _ERRORS.get(code, why) or "no reason"
         super().__init__(f"the controller declines{about and ' ' + about}: {why} (error {code})")
         self.code = code
 

@@ -174,6 +174,11 @@ def test_a_change_is_sent_once_and_each_of_its_parts_may_fail(quorum):
     assert quorum.asked == [(A, Api.ELECT_LEADERS), (A, Api.UNREGISTER_BROKER)]
 
 
+def test_kafka_uses_one_code_for_a_changed_partition_and_for_a_feature_that_it_refuses():
+    assert "the partition has changed" in str(Declined(95))
+    assert "Broker 2 only supports" in str(Declined(95, "Broker 2 only supports versions 7-30"))
+
+
 def test_a_request_that_timed_out_is_taken_back():
     """By a reset: after a plain close the kernel would go on trying to deliver it."""
     ended = []
