@@ -91,7 +91,8 @@ def wait_for_deletion(it: Ground, name: str, records: int) -> None:
 
 def wait_for_holders(it: Ground, *names: str) -> None:
     def named() -> bool:
-        holders = json.dumps(status(it.cluster)[0]["retention"]["holds"])
+        report = status(it.cluster)[0]["retention"]  # none before the first turn
+        holders = json.dumps(report and report["holds"])
         if not all(name in holders for name in names):
             raise NotYet(holders)
         return True

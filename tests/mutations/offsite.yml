@@ -65,6 +65,9 @@ standfastd/offsite/reader.py:
       text: for since, offset in log.rewinds if number < since
       becomes: for since, offset in ()
     - why: The store's time decides what is earlier, not an intruder's.
+      text: number, stored_by = entry.number, until
+      becomes: pass
+    - why: A copy that was moved to another store is restored by its headers' times.
       text: if one.stored <= until)
       becomes: )
 

@@ -113,7 +113,7 @@ def test_no_record_is_skipped_after_a_failure_a_damaged_batch_or_a_kill(own, nam
     offset = len(recipe.sent)
     recipe.send([b"x" * 600_000, *later])
     recipe.fails_at(offset)
-    assert "MSG_SIZE_TOO_LARGE" in capfd.readouterr().err
+    assert "Message size too large" in capfd.readouterr().err
     recipe.deploy(largest=2_000_000)
     recipe.run_to_the_end()
 

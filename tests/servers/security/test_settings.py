@@ -142,6 +142,6 @@ def test_javas_producer_fails_no_record_in_a_long_outage(served, programs):
         servers.stop(f"broker-{host}")
         time.sleep(MAX_BLOCK + 10)
         servers.broker(cluster, host)
-        sent, acknowledged, _, log = java.communicate("end\n", 3 * PATIENCE)[0].splitlines()
+        sent, acknowledged, _, log, _ = java.communicate("end\n", 3 * PATIENCE)[0].splitlines()
     assert acknowledged == sent
     assert log.split() == [str(number) for number in range(int(sent))]

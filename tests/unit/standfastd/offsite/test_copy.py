@@ -345,6 +345,13 @@ def test_a_forged_time_does_not_pass_the_stores_own(shipper, monkeypatch):
     assert Copy(shipper.store, "", honest.time + 1).last == honest
 
 
+def test_a_copy_that_was_moved_to_another_store_goes_by_its_headers_times(shipper, monkeypatch):
+    head = shipper.out.head
+    entries = [Entry(n, head.time + 3600) for n in range(1, head.number + 1)]
+    monkeypatch.setattr(shipper.store, "entries", lambda after, last: entries[after:last])
+    assert Copy(shipper.store, "", head.time + 1).last == head
+
+
 def test_a_newer_format_is_refused(shipper):
     content = path(shipper, 1).read_bytes()
     with pytest.raises(Failure, match="update Standfast"):
