@@ -214,7 +214,8 @@ class Ground:
     def _sweep(self, host: str) -> None:
         """Remove a host's firewall rules, ballast and drop-ins; continue and start its units."""
         memory.unlimited(self.lab, host)
-        clock.shift(self.lab.plan, host, 0)
+        if not self.lab.plan.machine(host).guest:
+            clock.shift(self.lab.plan, host, 0)
         units = self.services(host) if host in self.cluster.nodes else []
         names = DATABASE if host in self.cluster.databases else shlex.join(units)
         self.run(

@@ -1,36 +1,37 @@
-"""One host has a kernel of its own: with AppArmor enforcing on KRaft, SELinux on ZooKeeper.
+"""A witness has a kernel of its own: with AppArmor enforcing, and then with SELinux.
 
-No server is started: emulated, a broker beside a voter misses the deploy's deadlines on two cores.
-The tests run in order on one lab of their own, which needs QEMU: `sh setup.sh qemu`.
+The tests run in order on labs of their own, which need QEMU: `sh setup.sh qemu`. The guest has
+only ZooKeeper: on two cores an emulated broker or KRaft controller misses the probe's deadlines.
 """
 
 from __future__ import annotations
 
 import json
 import time
+from collections.abc import Iterator
 
 import pytest
 import yaml
 
+from drills.ground import Ground
 from drills.lab.clock import DAY_SECONDS
 from roles.firewall.operations import BACK, TABLE, loading
 from standfastctl import connect
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.system.shell import sh
-from standfastctl.demo import power
-from standfastctl.demo.fab import fab
-from standfastctl.demo.outside import outside
-from standfastctl.demo.wait import LONG, wait_until
+from standfastctl.demo import hosts
+from standfastctl.demo.deploys import deploy
+from standfastctl.demo.fab import fab, roll
+from standfastctl.demo.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
-from standfastctl.request import Part
-from standfastctl.tasks.deploy import deploy
-from standfastctl.verify.table import FAILED, PASSED, UNSET
+from standfastctl.verify.table import FAILED, UNSET
+from tests.drills.common import loaded, nothing_is_lost, servers, staged, went_well
+from tests.lab.common import inventory_with, until
 from tests.lab.states import anew
 
-pytestmark = pytest.mark.lab("own", zookeeper="long", kraft="long")
-GUEST = "kafka3"
-MODULES = {"kraft": "apparmor", "zookeeper": "selinux"}
+pytestmark = pytest.mark.lab("own", zookeeper="long")
+GUEST = "witness1"
 ENFORCES = {
     "apparmor": "grep -q '(enforce)' /sys/kernel/security/apparmor/profiles",
     "selinux": "grep -qx 1 /sys/fs/selinux/enforce",
@@ -40,48 +41,68 @@ TIME_UNITS = {
     "apparmor": ("systemd-timesyncd", "systemd-time-wait-sync"),
     "selinux": ("chrony", "chrony-wait"),
 }
-CHECKS = (
-    "kernel settings",
-    "firewall as rendered",
-    "clock synchronised",
-    "clock within 0.5 s",
-)
+
+
+@pytest.fixture(scope="module", params=ENFORCES)
+def module(request: pytest.FixtureRequest) -> str:
+    return request.param
 
 
 @pytest.fixture(scope="module")
-def cluster(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
-    """The lab's three hosts alone, new: emulation needs the CPU of the other machines."""
+def cluster(cluster: Cluster, module: str, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
+    """The lab's hosts and witnesses alone, new: emulation needs the CPU of the other machines."""
     tree = yaml.safe_load(cluster.path.read_text())
-    for section in ("witnesses", "databases", "monitors", "producers"):
+    for section in ("databases", "monitors", "producers"):
         tree.pop(section, None)
     tree["sinks"] = {"local": tree["sinks"]["local"]}
     tree["consumers"] = {"collector": tree["consumers"]["collector"]}
-    tree["guest"] = {GUEST: MODULES[cluster.metadata]}
+    tree["zookeeper"]["settings"] |= {"syncLimit": 10}  # a new JVM pauses for seconds
+    tree["guest"] = {GUEST: module}
     inventory = tmp_path_factory.mktemp("kernel") / "kernel.yml"
     inventory.write_text(yaml.safe_dump(tree, sort_keys=False))
     anew(cluster, inventory, bare=[])
     return load(inventory)
 
 
-def outcomes(cluster: Cluster, *command: str) -> dict[str, tuple[str, str]]:
-    """The outcome and the text of each check on the guest."""
-    text = fab(cluster.path, *command, "--json").text
+@pytest.fixture(scope="module")
+def ground(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
+    """One load, from the roll to the last test."""
+    with loaded(cluster, Lab.load(cluster.path), tmp_path_factory.mktemp("load")) as it:
+        yield it
+
+
+def faults(cluster: Cluster, command: str, *options: str) -> list[dict[str, str]]:
+    """The checks that fail anywhere, and those that are not settable on the guest."""
+    text = fab(cluster.path, command, "--json", *options).text
     results, _ = json.JSONDecoder().raw_decode(text[text.index("[\n") :])
-    return {r["check"]: (r["outcome"], r["text"]) for r in results if r["machine"] == GUEST}
+    assert any(one["machine"] == GUEST for one in results), text
+    return [
+        one
+        for one in results
+        if one["outcome"] == FAILED or (one["outcome"], one["machine"]) == (UNSET, GUEST)
+    ]
 
 
-def machine_is_verified(cluster: Cluster) -> None:
-    found = outcomes(cluster, "verify", "-k", "test_machine")
-    assert {check: found[check] for check in CHECKS if found[check][0] != PASSED} == {}
-    connect.run(cluster, GUEST, ENFORCES[MODULES[cluster.metadata]])
+def is_verified(cluster: Cluster, module: str) -> None:
+    def passes() -> bool:
+        if found := faults(cluster, "verify"):
+            raise NotYet(found)
+        return True
+
+    until(cluster, "full")
+    wait_until(passes, LONG, "verify to pass")
+    connect.run(cluster, GUEST, ENFORCES[module])
 
 
-def test_it_passes_preflight_and_a_deploy_sets_up_the_machine(cluster: Cluster) -> None:
-    found = outcomes(cluster, "preflight")
-    assert found
-    assert [one for one in found.values() if one[0] in (FAILED, UNSET)] == []
-    deploy(cluster, quiet=True, part=Part.FILES)
-    machine_is_verified(cluster)
+def test_it_passes_preflight_and_is_deployed_once_and_verified(
+    cluster: Cluster, module: str
+) -> None:
+    assert faults(cluster, "preflight") == []
+    staged(cluster.path)
+    wait_until(lambda: hosts.archived(cluster), 3 * LONG, "the class-data archives", 10)
+    is_verified(cluster, module)
+    again = deploy(cluster.path)
+    assert (again.code, again.changes) == (0, 0), again.text
 
 
 def test_firewall_rules_that_are_not_confirmed_roll_back(cluster: Cluster) -> None:
@@ -94,23 +115,47 @@ def test_firewall_rules_that_are_not_confirmed_roll_back(cluster: Cluster) -> No
     wait_until(lambda: connect.run(cluster, GUEST, listing) == before, LONG, "the old rules", 1)
 
 
-def test_a_clock_15_days_ahead_is_reported(cluster: Cluster) -> None:
-    service, _ = TIME_UNITS[MODULES[cluster.metadata]]
-    connect.run(cluster, GUEST, f"systemctl stop {service}")
-    Lab.load(cluster.path).set_clock(GUEST, int(time.time()) + 15 * DAY_SECONDS)
-    found = outcomes(cluster, "verify", "-k", "test_machine")
-    assert found["clock synchronised"][0] == FAILED
-    assert "off the control node" in found["clock within 0.5 s"][1]
+def test_it_is_rolled(cluster: Cluster, ground: Ground) -> None:
+    before = servers(cluster)[GUEST][cluster.quorum.unit].pid
+    staged(inventory_with(cluster, cluster.path.parent, zookeeper__settings={"syncLimit": 9}))
+    went_well(roll(cluster.path))
+    assert servers(cluster)[GUEST][cluster.quorum.unit].pid != before
 
 
-def test_after_a_power_cut_the_settings_and_the_time_are_back(cluster: Cluster) -> None:
-    lab, (_, waiting) = Lab.load(cluster.path), TIME_UNITS[MODULES[cluster.metadata]]
-    connect.run(cluster, GUEST, sh("cd /root", "echo kept > flushed", "sync", "echo x > unflushed"))
-    with outside():
-        lab.cut(GUEST)
-    power.boot(lab, [GUEST], print)
-    connect.read_ssh_anew()
-    waited = f"systemctl is-active {waiting}"
-    wait_until(lambda: connect.run(cluster, GUEST, waited), LONG, "the boot to wait for NTP", 2)
-    assert connect.run(cluster, GUEST, sh("cat /root/*flushed")) == "kept\n"
-    machine_is_verified(cluster)
+def test_after_a_reboot_the_servers_wait_for_the_clock(
+    cluster: Cluster, module: str, ground: Ground
+) -> None:
+    went_well(fab(cluster.path, "reboot", GUEST))
+    _, waiting = TIME_UNITS[module]
+    show = "systemctl show --value --property"
+    synchronised = ground.run(GUEST, f"{show} ActiveEnterTimestampMonotonic {waiting}")
+    started = ground.run(GUEST, f"{show} InactiveExitTimestampMonotonic {cluster.quorum.unit}")
+    assert 0 < int(synchronised) <= int(started)
+
+
+def test_a_clock_15_days_ahead_is_reported_and_stops_no_write(
+    cluster: Cluster, module: str, ground: Ground
+) -> None:
+    service, _ = TIME_UNITS[module]
+    ground.run(GUEST, f"systemctl stop {service}")
+    try:
+        ground.lab.set_clock(GUEST, int(time.time()) + 15 * DAY_SECONDS)
+        found = faults(cluster, "verify", "-k", "clock")
+        assert any("off the control node" in one["text"] for one in found), found
+        ground.flows()
+    finally:
+        ground.run(GUEST, f"systemctl start {service}")  # which sets the clock right
+    wait_until(lambda: not faults(cluster, "verify", "-k", "clock"), LONG, "the right time")
+
+
+def test_a_power_cut_loses_what_was_not_flushed_and_no_record(
+    cluster: Cluster, module: str, ground: Ground
+) -> None:
+    ground.run(GUEST, "cd /root; echo kept > flushed; sync flushed .; echo lost > unflushed")
+    ground.cut(GUEST)
+    ground.flows()
+    ground.boot([GUEST])
+    ground.in_sync()
+    assert ground.run(GUEST, "cat /root/*flushed") == "kept\n"
+    is_verified(cluster, module)
+    print(f"{nothing_is_lost(ground).acknowledged} records were acknowledged")
