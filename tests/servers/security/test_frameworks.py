@@ -133,5 +133,6 @@ def test_no_record_is_skipped_after_a_failure_a_damaged_batch_or_a_kill(own, nam
     recipe.send(later * 30)
     with recipe.running():
         wait_until(lambda: recipe.committed() > offset, PATIENCE, "a commit", every=0.05)
+    recipe.send([b"last"])  # with nothing left to do, SIGTERM would come before its handler
     recipe.run_to_the_end()
     assert not list((tmp_path / "read-only").iterdir())
