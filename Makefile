@@ -2,7 +2,7 @@
 # Your own machines: INVENTORY=inventory/production.yml make deploy verify
 
 export INVENTORY ?= inventory/lab.yml
-export PYTHON ?= python$(file < .python-version)
+export PYTHON ?= $(shell command -v python$$(cat .python-version) || echo python3)
 # Without its bytecode each command would compile the project anew.
 unexport PYTHONDONTWRITEBYTECODE
 VENV := .venv/bin/
