@@ -10,6 +10,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from standfast.records import COPY_TOPICS
 from standfastctl.cluster.files.layout import DATA
 from standfastctl.cluster.model import Cluster
 from standfastctl.demo.digests import Copies, digests
@@ -94,6 +95,9 @@ def _topics(cluster: Cluster) -> tuple[dict[str, int], dict[str, str]]:
     for name, topic in answer["topics"].items():
         if "compact" in topic["settings"].get("cleanup.policy", ""):
             skipped[name] = "compacted: each broker cleans it in its own time"
+            continue
+        if name.startswith(COPY_TOPICS):
+            skipped[name] = "rows on their way between files: each broker deletes them by its clock"
             continue
         for number, (_, replicas, _) in enumerate(topic["partitions"]):
             wanted[f"{name}-{number}"] = len(replicas)

@@ -240,6 +240,15 @@ def test_a_copy_that_lost_its_beginning_is_seen() -> None:
     assert "begin at different offsets" in " ".join(copies.beginnings(found))
 
 
+def test_the_topic_that_carries_rows_between_sqlite_files_is_not_compared(monkeypatch) -> None:
+    """Kafka's own retention empties it, at once on a host whose clock jumps."""
+    topic = {"settings": {}, "partitions": [(1, [1, 2, 3], [1, 2, 3])]}
+    answer = {"unset": [], "topics": {"trades": topic, "standfast.copy.collector": topic}}
+    monkeypatch.setattr(copies.ask, "topics", lambda _: answer)
+    wanted, skipped = copies._topics(None)
+    assert (wanted, [*skipped]) == ({"trades-0": 3}, ["standfast.copy.collector"])
+
+
 def test_what_could_not_be_looked_at_is_not_good(tmp_path: Path) -> None:
     verdict = checker.judge(tmp_path)
     assert not verdict.good
