@@ -124,7 +124,7 @@ def test_a_sink_that_goes_back_under_its_collector_is_filled_in_order(
         copy(tmp_path / "backup", path)
         yield lambda: len(offsets(path)) >= 4 + (not idle)
 
-    run.until(stages(story()), seconds=30)  # after a minute it has caught up without the check
+    run.until(stages(story()), seconds=30)  # well within the limit of a mutation's trial
     assert offsets(path) == list(range(4 + (not idle)))
     assert "alarm sink-back-c: " in (said := capsys.readouterr().err)
     assert "trades/0 from 4 to 2" in said and "alarm moved" not in said
