@@ -2,6 +2,7 @@
 
 Only topics without compaction are compared. Each broker cleans a compacted topic
 (__consumer_offsets) in its own time: its copies differ in their batches, and not in what they say.
+Each also empties the SQLite sinks' copy topics by its own clock, so only what is left is compared.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ def differences(copies: Copies, replicas: Mapping[str, int]) -> list[str]:
     for name, of in copies.items():
         there = {host: copy for host, copy in of.items() if copy["first"] is not None}
         found += [f"{name} on {host}: {c['damage']}" for host, c in of.items() if c["damage"]]
-        if there and len(there) != replicas[name]:
+        if there and len(there) != replicas[name] and not name.startswith(COPY_TOPICS):
             found.append(f"{name}: {len(there)} of {replicas[name]} copies hold records")
         for what in ("end", "digest"):
             values = {host: copy[what] for host, copy in there.items()}
@@ -80,7 +81,7 @@ def beginnings(copies: Copies) -> list[str]:
     found = []
     for name, of in copies.items():
         first = {host: copy["first"] for host, copy in of.items() if copy["first"] is not None}
-        if len(set(first.values())) > 1:
+        if len(set(first.values())) > 1 and not name.startswith(COPY_TOPICS):
             said = ", ".join(f"{host} {offset}" for host, offset in sorted(first.items()))
             found.append(f"{name}: the copies begin at different offsets: {said}")
     return found
@@ -95,9 +96,6 @@ def _topics(cluster: Cluster) -> tuple[dict[str, int], dict[str, str]]:
     for name, topic in answer["topics"].items():
         if "compact" in topic["settings"].get("cleanup.policy", ""):
             skipped[name] = "compacted: each broker cleans it in its own time"
-            continue
-        if name.startswith(COPY_TOPICS):
-            skipped[name] = "rows on their way between files: each broker deletes them by its clock"
             continue
         for number, (_, replicas, _) in enumerate(topic["partitions"]):
             wanted[f"{name}-{number}"] = len(replicas)

@@ -240,13 +240,13 @@ def test_a_copy_that_lost_its_beginning_is_seen() -> None:
     assert "begin at different offsets" in " ".join(copies.beginnings(found))
 
 
-def test_the_topic_that_carries_rows_between_sqlite_files_is_not_compared(monkeypatch) -> None:
+def test_a_copy_topic_may_be_deleted_unevenly_but_not_differ() -> None:
     """Kafka's own retention empties it, at once on a host whose clock jumps."""
-    topic = {"settings": {}, "partitions": [(1, [1, 2, 3], [1, 2, 3])]}
-    answer = {"unset": [], "topics": {"trades": topic, "standfast.copy.collector": topic}}
-    monkeypatch.setattr(copies.ask, "topics", lambda _: answer)
-    wanted, skipped = copies._topics(None)
-    assert (wanted, [*skipped]) == ({"trades-0": 3}, ["standfast.copy.collector"])
+    name = "standfast.copy.collector-0"
+    found = {name: {"kafka1": copy(), "kafka2": copy(first=5), "kafka3": NONE}}
+    assert copies.beginnings(found) + copies.differences(found, {name: 3}) == []
+    found[name]["kafka2"]["digest"] = "b"
+    assert "differ in their digest" in " ".join(copies.differences(found, {name: 3}))
 
 
 def test_what_could_not_be_looked_at_is_not_good(tmp_path: Path) -> None:
