@@ -263,7 +263,7 @@ def test_empty_disks_in_a_running_cluster_are_formatted_by_a_deploy_alone(cluste
 REFUSED: dict[str, tuple[dict[str, object], tuple[str, ...]]] = {
     "another number and another port": (
         {"hosts__kafka1__broker_id": 7, "ports__kafka": 9192},
-        ("hosts.kafka1.broker_id: 1 -> 7", "ports.kafka: 9092 -> 9192", "revert it"),
+        ("hosts.kafka1.broker_id: 1 -> 7", "ports.kafka: 9092 -> 9192", "put it back"),
     ),
     "fewer partitions": (
         {"topics__trades__partitions": 3},

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from drills import monitor
+from standfast import clients
 from standfastctl import connect
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.monitoring.agent import exported
@@ -47,6 +48,9 @@ def test_every_expression_of_the_dashboards_and_every_bean_has_an_answer(
     cluster: Cluster,
 ) -> None:
     address = monitor.address(cluster)
+    producer = connect.producer(cluster, clients.default_settings("producer"))
+    producer.produce("trades", b'{"amount": 1}')  # a topic has no metrics until its first record
+    assert producer.flush(LONG) == 0
     left = expressions(cluster) + [
         name for who in AGENTS[cluster.metadata] for name in exported(who)
     ]
