@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from standfast import clients, textfile
-from standfastctl import project, request
+from standfastctl import project, request, resume
 from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.migration import phases
 from standfastctl.cluster.model import Cluster, Migrating, Securing
@@ -141,7 +141,10 @@ def begin(doing: str, may_be_new: bool = False) -> Cluster:
             raise CommandError(str(error)) from None
     off = found.without - found.producers.keys()  # an application's machine may be left out anyhow
     if off and (there := ssh.answer(found, off)):
+        rest = ",".join(sorted(found.without - {*there}))
+        again = f"run {resume.command(without=rest or False)}"
         raise CommandError(
-            f"{', '.join(there)} can be reached: --without is for a machine that is off"
+            f"{', '.join(there)} can be reached: --without is for a machine that is off",
+            again if rest else f"unset {WITHOUT} if it is set, and {again}",
         )
     return found

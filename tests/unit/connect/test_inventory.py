@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from standfast.common.servers import questions
-from standfastctl import connect
+from standfastctl import connect, resume
 from standfastctl.cluster.model import Cluster
 from standfastctl.connect import inventory, ssh
 from standfastctl.errors import CommandError, UsageError
@@ -74,6 +74,18 @@ def test_a_machine_that_answers_is_not_left_out(
         connect.begin.cache_clear()
         with pytest.raises(CommandError, match="kafka2 can be reached"):
             connect.begin("roll")
+
+
+@pytest.mark.parametrize(
+    ("named", "line"),
+    [("kafka2", "standfastctl roll"), ("kafka2,witness1", "standfastctl roll --without=witness1")],
+)
+def test_the_next_step_leaves_out_only_what_is_off(monkeypatch, named, line):
+    without(monkeypatch, named)
+    monkeypatch.setattr(ssh, "answer", lambda *_: ["kafka2"])
+    with resume.running("roll", [], {}), pytest.raises(CommandError) as refusal:
+        connect.begin("roll")
+    assert refusal.value.next.endswith(f"run {line}")
 
 
 def test_no_file_depends_on_who_is_left_out() -> None:
