@@ -101,5 +101,9 @@ def test_from_kafkas_retention_to_a_release(metadata, tmp_path, monkeypatch, cap
         assert runner.run("release", release.Release("billing", "trades"), dry=True) == 0
         assert "1 records of trades were never read" in capsys.readouterr().out
         assert after(0)[0] == [4, 0, 1]
-        assert runner.run("release", release.Release("billing", "trades"), yes=True) == 0
+        member = release.members.Member("", "app", "127.0.0.1", (("default", 0),))
+        monkeypatch.setattr(release.members, "members", lambda *_: [member])
+        assert runner.run("release", release.Release("billing", ""), yes=True) == 0
+        said = capsys.readouterr().out
+        assert "is released in trades;" in said and "still holds the records of default" in said
         assert after(0)[0] == [5, 0, 1]

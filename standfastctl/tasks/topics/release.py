@@ -34,20 +34,29 @@ class Release(Operation):
         log = log_of(run.cluster)
         log.look(host.broker_id for host in run.cluster.hosts.values())
         commits, brokers = log.all_commits(), [*log.live().values()]
-        going = chosen(run.cluster, commits, self.name, self.topic, brokers)
+        going, reading = chosen(run.cluster, commits, self.name, self.topic, brokers)
         delete = partial(group_offsets.delete, brokers=brokers, seconds=ANSWER_SECONDS)
+        topics = few(sorted({topic for of in going.values() for topic, _ in of}))
+        done = [f"{self.name} is released in {topics}; the records go when they are old enough"]
+        if reading:
+            done += [
+                f"it still holds the records of {few(reading)}, which it is reading",
+                f"next: to release those too, stop it, and run {resume.command()}",
+            ]
         return Plan(
             [Step(f"delete the offsets of {g}", partial(delete, g, of)) for g, of in going.items()],
             preview(log, going),
-            Question(f"Let retention delete what {self.name} has not read?"),
-            [f"{self.name} is released; the records go when they are old enough"],
+            Question(f"Let retention delete what {self.name} has not read in {topics}?"),
+            done,
         )
 
 
 def chosen(
     cluster: Cluster, commits: dict[str, Commits], name: str, topic: str, brokers: list[str]
-) -> dict[str, Commits]:
-    """Return the commits to delete, by group. Raises RefusedError if there are none."""
+) -> tuple[dict[str, Commits], list[str]]:
+    """Return the commits to delete, by group, and the topics whose commits stay because a member is
+    reading them. Raises RefusedError if there are none to delete.
+    """
     holding = list(rule.undeclared(rule.Policy(**policy(cluster)), commits))
     own = [(g, t) for g, t in holding if name in (g, rule.holder(g)) and topic in ("", t)]
     if not own and name in cluster.consumers:
@@ -70,7 +79,7 @@ def chosen(
     if not going:
         at = few(sorted({one.address for one in live}))
         raise RefusedError(f"{name} is running, on {at}", f"stop it, and run {resume.command()}")
-    return going
+    return going, sorted(reading & {of for _, of in own})
 
 
 def preview(log: Log, going: dict[str, Commits]) -> list[RenderableType]:
