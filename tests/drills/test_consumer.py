@@ -53,8 +53,11 @@ def own(ground, tmp_path):
         fab(own.path, "consumer", "rollback", "n", "--undo")
         staged(cluster.path)
         ran(cluster, "roll")
-        # Kafka declines until the sessions of its static members have ended.
-        wait_until(lambda: not fab(cluster.path, "release", "n").code, 60, "its release", 2)
+
+        def released():  # its topics stay until the sessions of its static members have ended
+            return "has no offset" in fab(cluster.path, "release", "n").text
+
+        wait_until(released, 60, "its release", 2)
         sql(cluster, DROP)
 
 
@@ -100,21 +103,22 @@ def test_a_pause_holds_on_a_host_that_was_off_and_through_its_boot(ground):
     def positions():
         return [ground.stream.seen.positions(name, "trades") for name in names]
 
-    try:
+    def tell(action):
         ground.kill(off)
         ground.flows()
         for name in names:
-            ran(cluster, f"consumer pause {name} --without {off}")
+            ran(cluster, f"consumer {action} {name} --without {off}")
         before = positions()
         ground.boot([off])
         ground.in_sync()
-        wait_until(lambda: all(held()), LONG, f"the hold on {off}", 2)
-        assert "standfastctl consumer resume archive" in ran(cluster, "status").text
-        ground.stream.whole(elect=True)
-        ran(cluster, "verify")
-        assert positions() == before
-    finally:
-        for name in names:
-            ran(cluster, f"consumer resume {name} --without {off}")
+        return before
+
+    before = tell("pause")
+    wait_until(lambda: all(held()), LONG, f"the hold on {off}", 2)
+    assert "standfastctl consumer resume archive" in ran(cluster, "status").text
+    ground.stream.whole(elect=True)
+    ran(cluster, "verify")
+    assert positions() == before
+    tell("resume")
     wait_until(lambda: not any(held()), LONG, f"{off} to go on by itself", 2)
     nothing_is_lost(ground)
