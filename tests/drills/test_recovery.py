@@ -50,7 +50,7 @@ def test_a_machine_is_destroyed_while_the_ensemble_is_narrowed(it):
     wait_until(lambda: fab(it.cluster.path, "last-stand", survivor, off).code == 0, LONG, "it")
     it.flows()
     advised(it, dead[1])
-    assert f"the deploy on {dead[1]} has not finished" in fab(it.cluster.path, "status").text
+    assert f"the deploy on {dead[1]} did not finish" in fab(it.cluster.path, "status").text
     assert deploy(it.cluster.path).code == 0
     verified = fab(it.cluster.path, "verify")
     assert verified.code == 0, verified.text
