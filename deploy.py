@@ -70,7 +70,7 @@ if managed:
 if walled:
     identity.configure()
 
-if "voter" in host.groups and part in (Part.SERVICES, Part.ALL):
+if "voter" in host.groups and part not in (Part.FILES, Part.BROKERS):
     for service, of in connect.cluster().quorums.items():  # both, during a migration
         (zookeeper if service == "zookeeper" else kraft).configure()
         voters.start(of.quorum)
@@ -84,7 +84,8 @@ if "kafka" in host.groups and part is not Part.FILES:
     kafka.start()
     if part is Part.ALL:
         topics.start()
-    consumers.start()
+    if part is not Part.SERVERS:
+        consumers.start()
     if connect.cluster().offsite and part is Part.ALL:
         from roles import offsite  # it loads what no other deploy needs
 

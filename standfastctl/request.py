@@ -25,6 +25,7 @@ class Part(StrEnum):
 
     FILES = "files"  # packages, archives, sets and identities; nothing is started
     BROKERS = "brokers"  # as SERVICES, but no voter is formatted or started
+    SERVERS = "servers"  # as SERVICES, but no consumer is started
     SERVICES = "services"  # and the services; the topics are left as they are
     ALL = "all"
 

@@ -225,10 +225,12 @@ def metadata(cluster: Cluster, state: State, before: Mapping[str, object]) -> Re
 
 
 def _start(cluster: Cluster, size: int, seconds: int) -> None:
-    """A broker rebuilds its indexes first, for which a deploy may not wait long enough."""
+    """A broker rebuilds its indexes first, for which a deploy may not wait long enough. The
+    consumers follow: a sink passes to this site before their first start, and only if Kafka serves.
+    """
     print("starting the brokers, which read all of the log", flush=True)
     try:
-        deploy(cluster, quiet=True, part=Part.SERVICES)
+        deploy(cluster, quiet=True, part=Part.SERVERS)
     except RemoteError:
         with suppress(OSError):
             tasks.all_of(tasks.run_on(cluster, cluster.hosts, "systemctl is-active kafka.service"))

@@ -1,11 +1,14 @@
 """The project folder in a copy, the restored cluster's layout, and what restore-site refuses."""
 
+import runpy
+import sys
 from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 
 import pytest
 
+from standfastctl import paths, request
 from standfastctl.cluster.model import Offsite, Security
 from standfastctl.cluster.status import offsite
 from standfastctl.connect import authority
@@ -188,3 +191,21 @@ def test_roles_come_last_and_do_not_fail_it(site, fake):
     fake.give_role("witness1", fails="deploy.py:3: oops")
     done = site("--yes")
     assert (done.code, fake.sent[-1]) == (0, ("witness1", "role")) and "deploy.py:3" in done.err
+
+
+def test_no_consumer_starts_before_kafka_has_served_the_topics(site, fake, monkeypatch):
+    """A surviving sink passes to the site at a collector's first start, if a broker answers."""
+
+    def deploy(_, quiet, part=request.Part.ALL):
+        monkeypatch.setattr(request, "_received", request.Request(part=part))
+        runpy.run_path(str(paths.HOME / "deploy.py"))
+
+    fake.patch(restore, "deploy", deploy)
+    fake.patch(restore, "_write", lambda *_: None)
+    fake.patch(restore.restore, "wait_until_whole", lambda *_: None)
+    monkeypatch.setitem(sys.modules, "roles", roles := MagicMock())
+    monkeypatch.setattr("pyinfra.host", SimpleNamespace(groups=["kafka"], name="kafka1"))
+    monkeypatch.setattr("standfastctl.connect.ready", lambda *_: None)
+    assert site("--yes").code == 0
+    wanted = ["kafka.start", "kafka.start", "topics.start", "consumers.start"]
+    assert [name for name, _, _ in roles.mock_calls if name in wanted] == wanted
