@@ -30,7 +30,7 @@ def try_sink(wanted: FileSet, tool: str) -> Iterator[FunctionCommand]:
     if seen and seen.set_of(wanted.service).good == wanted.fingerprint:
         host.noop("it was healthy with this sink")
         return
-    command = prepare_sink(wanted.service, wanted.fingerprint, tool)
+    command = prepare_sink(wanted.service, wanted.fingerprint, tool, cluster().tls)
     yield FunctionCommand(_prepare, (wanted.service, command), {})
 
 

@@ -80,7 +80,7 @@ class RollBack(ConsumerOperation):
 
     def test_sink(self, cluster: Cluster, host: str, fingerprint: str) -> None:
         """Raise RefusedError unless the earlier set can log in to its sink."""
-        command = tool(commands.prepare_sink(self.name, fingerprint, "standfast"))
+        command = tool(commands.prepare_sink(self.name, fingerprint, "standfast", cluster.tls))
         try:
             connect.run(cluster, host, command, SINK_SECONDS)
         except OSError as error:

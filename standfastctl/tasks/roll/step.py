@@ -143,9 +143,9 @@ class Stepper:
         """
         seconds = len(handler.migration_files(PROJECT)) * MIGRATION_SECONDS
         self.view.at(step, "checking its migrations", self.wait)
-        command = tool(commands.prepare_sink(step.service, step.fingerprint, "standfast"))
+        line = commands.prepare_sink(step.service, step.fingerprint, "standfast", self.cluster.tls)
         try:
-            output = connect.run(self.cluster, step.host, command, seconds)
+            output = connect.run(self.cluster, step.host, tool(line), seconds)
         except OSError as error:
             why = without_secrets(str(error), handler)
             raise Stopped(f"{step.name} was not restarted: {why}") from None

@@ -303,16 +303,22 @@ def test_of_services_that_start_together_each_is_good_by_itself(
 # --- sinks ---
 
 
+@pytest.mark.parametrize(
+    "identity", ["", "env STANDFAST_IDENTITY=/etc/standfast/identity/archive "]
+)
 def test_a_sink_is_tried_until_its_collector_was_healthy_with_it(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, identity: str
 ) -> None:
+    """With TLS, only an identity learns from Kafka which cluster is to claim the sink."""
+    monkeypatch.setattr(operations, "cluster", lambda: SimpleNamespace(tls=bool(identity)))
     wanted = next(s for s in sets("kafka1") if s.service == "archive")
     looks = iter([None, SetSeen(), SetSeen(good="0ld"), SetSeen(good=wanted.fingerprint)])
     there = (seen and replace(machine(), sets={"archive": seen}) for seen in looks)
     monkeypatch.setattr(operations, "read", lambda _: next(there))
     monkeypatch.setattr(operations, "host", SimpleNamespace(noop=lambda _: None))
     tried = [list(operations.try_sink._inner(wanted, "/opt/x/standfast")) for _ in range(4)]
-    command = f"runuser -u standfast -- /opt/x/standfast sink {wanted.path}/collector.toml"
+    sink = f"/opt/x/standfast sink {wanted.path}/collector.toml"
+    command = f"runuser -u standfast -- {identity}{sink}"
     assert [[one.args for one in of] for of in tried] == [[("archive", command)]] * 3 + [[]]
 
 

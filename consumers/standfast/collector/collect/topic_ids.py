@@ -154,12 +154,12 @@ def topic_ids(bootstrap: Sequence[str], topics: Sequence[str]) -> dict[str, str]
     raise Failure("kafka", f"{what}; next: standfastctl status")
 
 
-def cluster_of(bootstrap: Sequence[str]) -> Owner:
+def cluster_of(bootstrap: Sequence[str], seconds: float = ANSWER_SECONDS) -> Owner:
     """Return the cluster as the first broker that answers knows it. Raises Unavailable."""
     for broker in bootstrap:
         with suppress(OSError):
             asked = requests.metadata_with_ids(None)
-            found = parse(questions.kafka_answer(broker, asked, ANSWER_SECONDS))
+            found = parse(questions.kafka_answer(broker, asked, seconds))
             if found.cluster_id and found.epoch >= 0:  # else it has only just started
                 return Owner(found.cluster_id, found.epoch // GENERATION, {*found.ids.values()})
     raise Unavailable("no broker tells the cluster's id")

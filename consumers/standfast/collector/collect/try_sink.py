@@ -73,7 +73,7 @@ def _opened(config: Config, create: bool = True) -> Sink:
     sink = config.open_sink(create)
     if create and isinstance(sink, PostgresSink):
         try:
-            ours = topic_ids.cluster_of(config.bootstrap)
+            ours = topic_ids.cluster_of(config.bootstrap, topic_ids.BUSY_SECONDS)
             sink.cluster, sink.inherits = lambda: ours, True
         except Unavailable:  # the deploy may be repairing Kafka; the collector checks for itself
             sink.cluster = None
