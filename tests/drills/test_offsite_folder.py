@@ -85,7 +85,5 @@ def test_a_folder_brings_the_log_back_and_the_copy_is_turned_off(cluster, tmp_pa
     project.run("roll")
     listed = everywhere(new.hosts, lambda n: connect.run(new, n, "systemctl list-units --all"))
     assert not [name for name, units in listed.items() if UNIT in units]
-    said = project.run("status")
-    assert "offsite --release" in said and "offsite-" not in said
-    project.run("offsite", "--release")
+    assert "offsite" not in project.run("status")  # no alarm, and no hold on the inventory's topics
     project.run("verify")
