@@ -28,7 +28,10 @@ KINDS = [
         "earlier disk, booted last": {"kraft": "long"},
     }.items()
 ]
-NO_STAMPS = {"on_disk/stamp.py": "def parsed(texts): return {}"}
+NO_STAMPS = {
+    "on_disk/stamp.py": "def parsed(texts): return {}",
+    "probe/background.py": "def has_turn(*_): return True",  # the turns count by the stamps
+}
 NO_SALVAGE = {"gate/discards.py": "def keep(*_): pass"}
 
 
