@@ -45,6 +45,7 @@ FILLED = 1_000  # up to this size: with 10,000 partitions two cores wrote to six
 RECORD = b'{"text": "%b"}' % (b"x" * 188)
 LARGE = {"disk": "20GB", "bytes_per_day": "200MB"}
 SLOW = 10  # seconds: a command that takes longer is not repeated
+SEARCH = ("standfastctl", "records", "trades", "--text=nowhere", f"--wait={LIMIT}")
 # What a broker's start gate reads and judges after a crash. This changes nothing.
 GATE = f"""
 import pathlib, sys
@@ -111,6 +112,9 @@ def grow(
                 "a deploy that changes nothing": site.deploy,
                 "status": partial(site.run, "standfastctl", "status"),
                 "plan": partial(site.run, "standfastctl", "plan"),
+                "topics": partial(site.run, "standfastctl", "topics"),
+                "records --text, through the whole topic": partial(site.run, *SEARCH),
+                "consumer pause and resume": partial(_pause, site),
                 "verify": partial(site.run, "python", "-m", "standfastctl.verify"),
                 "a broker's start gate": partial(connect.run, site.cluster, "kafka1", gate, LIMIT),
             }
@@ -131,6 +135,11 @@ def grow(
                 )
             site.limit = LIMIT
         contest.publish_growth(what, found)
+
+
+def _pause(site: Site) -> None:
+    for action in ("pause", "resume"):
+        site.run("standfastctl", "consumer", action, "collector", "--yes")
 
 
 def _proven(site: Site) -> bool:
