@@ -12,6 +12,7 @@ from pyinfra.api import FunctionCommand, State, StringCommand, operation
 from pyinfra.api.host import Host
 
 from roles.sets.facts import read
+from standfastctl import request
 from standfastctl.cluster.files.program import STEADY, without_secrets
 from standfastctl.cluster.files.render import FileSet
 from standfastctl.cluster.roll.commands import applied_lines, link, prepare_sink
@@ -27,10 +28,14 @@ def try_sink(wanted: FileSet, tool: str) -> Iterator[FunctionCommand]:
     healthy with these files before. Fails with the sink's answer and what to do.
     """
     seen = read(host)
-    if seen and seen.set_of(wanted.service).good == wanted.fingerprint:
+    good = seen and seen.set_of(wanted.service).good
+    if good == wanted.fingerprint:
         host.noop("it was healthy with this sink")
         return
     command = prepare_sink(wanted.service, wanted.fingerprint, tool, cluster().tls)
+    # A restored site gets its sink here or never. Only a whole deploy has seen Kafka serve.
+    if not good and request.current().part is request.Part.ALL:
+        command += " --claim"
     yield FunctionCommand(_prepare, (wanted.service, command), {})
 
 

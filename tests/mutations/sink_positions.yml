@@ -53,6 +53,16 @@ consumers/standfast/collector/sinks/postgresql.py:
       text: self._await_restore()
       becomes: pass
 
+consumers/standfast/collector/collect/try_sink.py:
+  tests: [../servers/test_sink_owner]
+  without:
+    - why: A deploy makes no tables in a database whose owner it cannot check.
+      text: keep=ours is not None
+      becomes: keep=True
+    - why: A first deploy does not pass over a sink that it could not claim.
+      text: "if needed:"
+      becomes: "if False:"
+
 consumers/standfast/collector/sinks/owner.py:
   tests: [../servers/test_sink_owner]
   without:

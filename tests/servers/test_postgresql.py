@@ -366,8 +366,7 @@ def test_a_try_logs_in_with_any_password_at_the_one_of_several_servers_that_live
     changed(database, "ALTER DATABASE test OWNER TO guest")
     several = {**database, "host": f"{tmp_path},{database['host']}"}
     assert tried(tmp_path, several) == 0, capsys.readouterr().err
-    assert tried(tmp_path, several) == 0, "a second try finds the tables of the first"
-    assert capsys.readouterr().out.count("takes records") == 2
+    assert "takes its tables" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,8 @@ from functools import partial
 
 import pytest
 
+from standfast.__main__ import main
+from standfast.collector.collect import topic_ids
 from standfast.collector.collect.try_sink import attempt
 from standfast.collector.handler.function import Handler
 from standfast.collector.handler.guard import Guard
@@ -74,6 +76,53 @@ def test_a_new_handler_is_not_called_in_another_clusters_database(books, sink_of
         runner.run_alone([record(0)], print)
     assert not called
     sink_of(PRODUCTION, "new", kind=HandlerSink).open()
+
+
+@pytest.fixture
+def prepare(books, tmp_path, monkeypatch):
+    """`standfast sink` for the handler `new`, which has a migration. The brokers give these answers
+    in turn, and then the last for ever; None is silence.
+    """
+    (tmp_path / "1.sql").write_text("CREATE TABLE migrated ()")
+    (config := tmp_path / "collector.toml").write_text(
+        'name = "new"\ngroup = "new"\ninstance = "a"\ntopics = ["t"]\ndead_letter = "d"\n'
+        f'bootstrap = ["127.0.0.1:1"]\nstate = "{tmp_path}"\nmigrations = ["1.sql"]\n'
+        'handler = "h:h"\n[sink]\nkind = "postgresql"\nuser = "standfast"\ndatabase = "books"\n'
+        'host = "{host}"\nport = {port}\n'.format(**books.connect)
+    )
+    monkeypatch.setattr(topic_ids, "ONCE_SECONDS", 1.0)
+    monkeypatch.setattr(topic_ids, "LOOK_SECONDS", 0.01)
+
+    def prepare(answers, *options):
+        def cluster_of(*_):
+            if answer := answers.pop(0) if answers[1:] else answers[0]:
+                return answer
+            raise Unavailable("no broker tells the cluster's id")
+
+        monkeypatch.setattr(topic_ids, "cluster_of", cluster_of)
+        code = main(["sink", str(config), *options])
+        migrated = books.db.execute("SELECT to_regclass('public.migrated')").fetchone()[0]
+        return code, bool(migrated)
+
+    return prepare
+
+
+def test_without_a_broker_a_deploy_leaves_the_database_as_it_is(sink_of, prepare):
+    """A schema that it made there would also pass for the operator's consent."""
+    sink_of(PRODUCTION).open()
+    assert prepare([None]) == (0, False)
+    with pytest.raises(UserError, match="belongs to"):
+        sink_of(STAGING, "new", kind=HandlerSink).open()
+    assert prepare([STAGING]) == (2, False)
+    assert prepare([PRODUCTION]) == (0, True)
+
+
+def test_a_first_deploy_waits_for_a_broker_to_claim_the_sink(sink_of, prepare, capsys):
+    assert prepare([None], "--claim") == (1, False)
+    assert "deploy again when Kafka serves" in capsys.readouterr().err
+    assert prepare([None, None, RESTORED], "--claim") == (0, True)
+    with pytest.raises(UserError, match="belongs to Kafka cluster prod after restore-site 1"):
+        sink_of(PRODUCTION, "new", kind=HandlerSink).open()
 
 
 def test_preflight_refuses_it_for_other_disks_and_for_bare_machines(books, sink_of):

@@ -6,9 +6,9 @@ import json
 import shlex
 from collections.abc import Mapping
 
-from standfastctl.cluster.files.layout import IDENTITIES, ROLLS, RUN, SETS
+from standfastctl.cluster.files.layout import ROLLS, RUN, SETS
 from standfastctl.cluster.inventory.program_files import VERSION
-from standfastctl.cluster.system.shell import sh
+from standfastctl.cluster.system.shell import as_collector, sh
 
 # A plain `sync` would also flush the broker's disk, and acknowledgements would wait behind it.
 SYNC = f"sync -f {SETS}"
@@ -48,12 +48,9 @@ def applied(service: str, fingerprint: str) -> str:
 
 
 def prepare_sink(service: str, fingerprint: str, program: str, tls: bool) -> str:
-    """Test the sink of a collector's set as its user, and run the migrations that have not run.
-    It needs the collector's identity to ask Kafka which cluster claims the sink.
-    """
-    own = f"env STANDFAST_IDENTITY={IDENTITIES}/{service} " * tls
+    """Test the sink of a collector's set, and run the migrations that have not run."""
     config = f"{SETS}/{service}/{fingerprint}/collector.toml"
-    return f"runuser -u standfast -- {own}{program} sink {config}"
+    return as_collector(service, tls, f"{program} sink {config}")
 
 
 def applied_lines(output: str) -> list[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shlex
 
-from standfastctl.cluster.files.layout import BIN, OURS, PROFILE
+from standfastctl.cluster.files.layout import BIN, IDENTITIES, OURS, PROFILE
 
 PREAMBLE = f"PATH={BIN}:$PATH && umask 022"
 PYTHONS = "python3 python3.1[1-9] python3.[2-9][0-9]"
@@ -161,6 +161,16 @@ def tool(line: str) -> str:
     It uses no login shell, because the machine's greeting would end up in the output.
     """
     return sh(f". {PROFILE}", line)
+
+
+def as_collector(name: str, tls: bool, line: str) -> str:
+    """Wrap a command line so that it runs as the collectors' user, with this one's identity. Run as
+    root, it would leave files beside the sink that only root can open.
+    """
+    # With one arena the C library returns the memory of the client library's threads: 110 MB
+    # instead of 180 after a million records.
+    identity = f"STANDFAST_IDENTITY={IDENTITIES}/{name} " * tls
+    return f"runuser -u standfast -- env MALLOC_ARENA_MAX=1 {identity}{line}"
 
 
 def sh(*commands: str) -> str:

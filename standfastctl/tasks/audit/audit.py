@@ -15,16 +15,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from standfast import clients
 from standfast.collector.audit.together import Audit, together
 from standfast.collector.collect.config import NO_SINK
 from standfast.errors import UserError
 from standfast.feed.ledger import read_ledger
 from standfast.ranges import Ranges
 from standfastctl import connect, resume, tasks
-from standfastctl.cluster.files.layout import COLLECTOR, IDENTITIES
+from standfastctl.cluster.files.layout import COLLECTOR
 from standfastctl.cluster.model import Cluster, Promise
-from standfastctl.cluster.system.shell import tool
+from standfastctl.cluster.system.shell import as_collector, tool
 from standfastctl.errors import UsageError
 from standfastctl.tasks.audit import published, spools
 from standfastctl.tasks.audit.as_json import as_object
@@ -275,12 +274,6 @@ def sequences(cluster: Cluster, topic: str, feed: str) -> Ranges:
 
 
 def command(cluster: Cluster, name: str, what: str, options: str) -> str:
-    """Build a `standfast` command that runs as the collectors' user. Run as root, it would leave
-    files beside the sink that only root can open.
-    """
-    # With one arena the C library returns the memory of the client library's threads: 110 MB
-    # instead of 180 after a million records.
-    own = f" {clients.IDENTITY}={IDENTITIES}/{name}" if cluster.tls else ""
-    program = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1{own} standfast"
-    line = f"{program} {what} {COLLECTOR.format(name)} {options}".rstrip()
-    return tool(line)
+    """Build a `standfast` command for a collector's current set."""
+    line = f"standfast {what} {COLLECTOR.format(name)} {options}".rstrip()
+    return tool(as_collector(name, cluster.tls, line))

@@ -303,9 +303,7 @@ def test_of_services_that_start_together_each_is_good_by_itself(
 # --- sinks ---
 
 
-@pytest.mark.parametrize(
-    "identity", ["", "env STANDFAST_IDENTITY=/etc/standfast/identity/archive "]
-)
+@pytest.mark.parametrize("identity", ["", "STANDFAST_IDENTITY=/etc/standfast/identity/archive "])
 def test_a_sink_is_tried_until_its_collector_was_healthy_with_it(
     monkeypatch: pytest.MonkeyPatch, identity: str
 ) -> None:
@@ -318,8 +316,9 @@ def test_a_sink_is_tried_until_its_collector_was_healthy_with_it(
     monkeypatch.setattr(operations, "host", SimpleNamespace(noop=lambda _: None))
     tried = [list(operations.try_sink._inner(wanted, "/opt/x/standfast")) for _ in range(4)]
     sink = f"/opt/x/standfast sink {wanted.path}/collector.toml"
-    command = f"runuser -u standfast -- {identity}{sink}"
-    assert [[one.args for one in of] for of in tried] == [[("archive", command)]] * 3 + [[]]
+    command = f"runuser -u standfast -- env MALLOC_ARENA_MAX=1 {identity}{sink}"
+    first, changed = [("archive", f"{command} --claim")], [("archive", command)]
+    assert [[one.args for one in of] for of in tried] == [first, first, changed, []]
 
 
 # --- topics ---

@@ -1,12 +1,13 @@
 """Test a collector's sink from this host, with the collector's settings. Stores no record.
 
 Creates the sink's tables if they do not exist, claims them for this cluster, and runs a
-handler's migrations.
+handler's migrations. If no broker tells which cluster this is, the database may be another's: all
+three are then left to the collector.
 """
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,12 +19,14 @@ from standfast.collector.sinks.handled import HandlerSink
 from standfast.collector.sinks.postgresql import PostgresSink
 from standfast.errors import Failure
 from standfast.records import Record
+from standfast.supervision import turns
 
 if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Collection, Mapping
 
     from standfast.collector.sinks.base import Sink
+    from standfast.collector.sinks.owner import Owner
 
 # What PostgreSQL's sentence contains, and what to do. libpq gives no code where a login failed.
 REMEDIES = {
@@ -51,13 +54,17 @@ OTHERWISE = "see that PostgreSQL runs there, listens on that address, and no fir
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """The options of `standfast sink`."""
     parser.add_argument("config", type=Path, metavar="collector.toml")
+    must = "wait for a broker, and fail unless a PostgreSQL sink is claimed for its cluster"
+    parser.add_argument("--claim", action="store_true", help=must)
 
 
 def run(args: argparse.Namespace) -> int:
     """Say whether the sink takes records. Raises Failure with what to do where it does not."""
     config = load(args.config)
-    print(attempt(partial(_opened, config), config.sink.connect))
-    if config.migrations and isinstance(sink := config.open_sink(), HandlerSink):
+    ours = _cluster(config, args.claim) if config.sink.kind == "postgresql" else None
+    opened = partial(_opened, config, ours)
+    print(attempt(opened, config.sink.connect, keep=ours is not None))
+    if ours and isinstance(sink := opened(), HandlerSink):
         try:
             for name in sink.migrate():
                 print(f"applied {name}")
@@ -66,17 +73,27 @@ def run(args: argparse.Namespace) -> int:
     return 0
 
 
-def _opened(config: Config, create: bool = True) -> Sink:
+def _cluster(config: Config, needed: bool) -> Owner | None:
+    """Return the cluster, or None if no broker answers: the deploy may be repairing Kafka. If it is
+    `needed`, wait for one, and raise Failure instead.
+    """
+    for _ in turns(topic_ids.ONCE_SECONDS * needed, topic_ids.LOOK_SECONDS):
+        with suppress(Unavailable):
+            return topic_ids.cluster_of(config.bootstrap, topic_ids.BUSY_SECONDS)
+    if needed:
+        what = f"no broker answers within {topic_ids.ONCE_SECONDS:.0f} s, so the sink of"
+        remedy = "standfastctl status; deploy again when Kafka serves"
+        raise Failure("kafka", f"{what} {config.name} cannot be claimed; next: {remedy}")
+    return None
+
+
+def _opened(config: Config, ours: Owner | None, create: bool = True) -> Sink:
     """Only a deploy lets a restored site inherit its sink: a rehearsal's collectors would try again
     until the original's are disconnected for a moment.
     """
     sink = config.open_sink(create)
-    if create and isinstance(sink, PostgresSink):
-        try:
-            ours = topic_ids.cluster_of(config.bootstrap, topic_ids.BUSY_SECONDS)
-            sink.cluster, sink.inherits = lambda: ours, True
-        except Unavailable:  # the deploy may be repairing Kafka; the collector checks for itself
-            sink.cluster = None
+    if isinstance(sink, PostgresSink):
+        sink.cluster, sink.inherits = (lambda: ours) if ours else None, True
     return sink
 
 
