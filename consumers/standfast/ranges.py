@@ -58,6 +58,11 @@ class Ranges:
         """Append a number not below any earlier one. Only for building: it changes the set."""
         self._append(number, number)
 
+    def extend(self, numbers: Iterable[int]) -> None:
+        """As `add_next`, for a batch in any order."""
+        for first, last in self.of_batch(numbers):
+            self._append(first, last)
+
     def _append(self, first: int, last: int) -> None:
         if self._lasts and first <= self._lasts[-1] + 1:
             if first < self._firsts[-1]:

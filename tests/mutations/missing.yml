@@ -66,8 +66,11 @@ consumers/standfast/collector/audit/compare.py:
       text: Ranges() if topic.compacted else part.stray - rightly
       becomes: Ranges()
     - why: A record with another content than in the log is told.
-      text: same = same or is_own(bytes(row[1]))
-      becomes: same = True
+      text: digests[0] == content_hash(message.key(), message.value(), headers_of(message)[0])
+      becomes: "True"
+    - why: A handler's note counts only for the record that it names.
+      text: any(is_digest_of(digest, record) for digest in digests)
+      becomes: "True"
     - why: A row beside a changed one counts only with the log's content.
       text: if (r.offset, r.sha256) in held
       becomes: if held

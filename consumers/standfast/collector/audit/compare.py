@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import TYPE_CHECKING, Any
@@ -16,7 +16,14 @@ from standfast.collector.sinks.schema import DISMISSED, UNSTORED
 from standfast.common.servers.stretches import Stretches
 from standfast.common.servers.topic_log import EARLIEST, LATEST, offsets_at
 from standfast.ranges import Ranges
-from standfast.records import Place, is_digest_of, record_of
+from standfast.records import (
+    HANDLER_ID_BYTES,
+    Place,
+    content_hash,
+    headers_of,
+    is_digest_of,
+    record_of,
+)
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Message
@@ -68,31 +75,29 @@ class Part:
     stray: Ranges = field(default_factory=Ranges)
 
 
-def merge(
-    part: Part,
-    log: Iterable[tuple[int, Callable[[bytes], bool]]],
-    rows: Iterable[tuple[int, bytes]],
-) -> None:
+def merge(part: Part, run: Iterable[Message], rows: Iterable[tuple[int, bytes]]) -> None:
     """Compare the log's next records with the sink's next rows, both in ascending order of offsets,
-    and add the result to `part`. Each record comes with a test of whether a digest is its own. A
-    handler may have several notes of one offset.
+    and add the result to `part`. A handler may have several notes of one offset.
     """
-    ahead = iter(rows)
-    row = next(ahead, None)
-    for offset, is_own in log:
-        part.log.add_next(offset)
-        while row is not None and row[0] < offset:
-            part.stray.add_next(row[0])
-            row = next(ahead, None)
-        same = None
-        while row is not None and row[0] == offset:
-            same = same or is_own(bytes(row[1]))
-            row = next(ahead, None)
-        if same is not None:
-            (part.stored if same else part.changed).add_next(offset)
-    while row is not None:
-        part.stray.add_next(row[0])
-        row = next(ahead, None)
+    log = {message.offset() or 0: message for message in run}
+    digests: dict[int, list[bytes]] = {}
+    for offset, digest in rows:
+        if offset in log:
+            digests.setdefault(offset, []).append(bytes(digest))
+        else:
+            part.stray.add_next(offset)
+    changed = {offset for offset, held in digests.items() if not _is_among(log[offset], held)}
+    part.log.extend(log)
+    part.stored.extend(digests.keys() - changed)
+    part.changed.extend(changed)
+
+
+def _is_among(message: Message, digests: list[bytes]) -> bool:
+    """Whether one of the digests is this record's. Only a handler's needs it decoded."""
+    if len(digests) == 1 and len(digests[0]) != HANDLER_ID_BYTES:
+        return digests[0] == content_hash(message.key(), message.value(), headers_of(message)[0])
+    record = record_of(message)
+    return any(is_digest_of(digest, record) for digest in digests)
 
 
 def compared(
@@ -116,8 +121,7 @@ def compared(
         if below.offset > (run[0].offset() or 0):  # an off-site copy has brought them back
             run = [m for m in run if not below.covers(_behind(m))]
             reached[place] = (run[0].offset() or 0) if run else end
-        records = ((m.offset() or 0, _is_own(m)) for m in run)
-        merge(parts[place], records, rows(place, end))
+        merge(parts[place], run, rows(place, end))
     for place, span in spans.items():
         merge(parts[place], (), rows(place, span.end if span.closed else ENDLESS))
     # The sink alone rightly holds what retention deleted, what compaction removed, and what was
@@ -136,17 +140,6 @@ def compared(
 def _behind(message: Message) -> Position:
     epoch = message.leader_epoch()
     return Position((message.offset() or 0) + 1, -1 if epoch is None else epoch)
-
-
-def _is_own(message: Message) -> Callable[[bytes], bool]:
-    """Return a test of a digest. The record is decoded only if the sink has a row for it."""
-    record = None
-
-    def test(digest: bytes) -> bool:
-        nonlocal record
-        return is_digest_of(digest, record := record or record_of(message))
-
-    return test
 
 
 def _partition(

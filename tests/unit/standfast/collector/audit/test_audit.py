@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from confluent_kafka import Message
 
 from standfast.collector.audit import refill, refill_command
 from standfast.collector.audit.compare import Part, Span, Topic, _partition, merge
@@ -17,7 +18,7 @@ from standfast.collector.collect.config import Config, SinkConfig
 from standfast.collector.sinks.sqlite import SqliteSink
 from standfast.errors import UserError
 from standfast.ranges import Ranges
-from standfast.records import Record
+from standfast.records import Record, handler_id, record_of
 from standfastctl.tasks.audit import audit as task
 from standfastctl.tasks.audit.refill import PAIRS, PART, gone, parts
 from standfastctl.tasks.audit.screen import sentences, verdict
@@ -31,12 +32,14 @@ def only(*answers: dict[str, Any], unasked: dict[str, str] | None = None) -> Par
     return part
 
 
-def log(*offsets: int) -> Iterator[tuple[int, Callable[[bytes], bool]]]:
-    return ((offset, (b"%d" % offset).__eq__) for offset in offsets)
+def log(*offsets: int) -> list[Message]:
+    return [
+        Message("t", 0, offset, value=b"%d" % offset, headers=[("h", b"")]) for offset in offsets
+    ]
 
 
 def rows(*offsets: int) -> list[tuple[int, bytes]]:
-    return [(offset, b"%d" % offset) for offset in offsets]
+    return [(one.offset, one.sha256) for one in map(record_of, log(*offsets))]
 
 
 def merged(log: Any, rows: Any) -> Part:
@@ -57,10 +60,15 @@ def test_a_row_where_the_log_has_a_gap_is_stray() -> None:
 
 
 def test_a_record_is_hashed_only_where_the_sink_has_it() -> None:
-    def never() -> bytes:
-        raise AssertionError("hashed for nothing")
+    unreadable = SimpleNamespace(offset=lambda: 1)
+    assert merged([unreadable], rows()).log == Ranges.of([1])
 
-    assert merged([(1, never)], rows()).log == Ranges.of([1])
+
+def test_one_of_a_handlers_notes_must_be_the_records() -> None:
+    ids = {one.offset: bytes.fromhex(handler_id(one)) for one in map(record_of, log(1, 2, 3, 4))}
+    notes = [(1, ids[1]), (2, ids[1]), (3, ids[1]), (3, ids[3]), (4, ids[1]), (4, ids[2])]
+    part = merged(log(1, 2, 3, 4), notes)
+    assert (part.stored, part.changed) == (Ranges.of([1, 3]), Ranges.of([2, 4]))
 
 
 def test_each_hosts_sink_is_judged_alone() -> None:
