@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 
+from standfast.supervision import turns
 from standfastctl.cluster.files.render import Artifacts, FileSet, file_sets
 from standfastctl.cluster.model import Cluster, Machine
 from standfastctl.cluster.observed import snapshot
@@ -21,6 +22,8 @@ from standfastctl.queries import ask
 from standfastctl.verify import canary, machines
 from standfastctl.verify.outcome import unasked
 
+HAND_BACK_SECONDS = 30.0  # a probe elects its broker within 15 s of its return to the ISRs
+
 
 class Looks:
     """What was seen, by machine. What a machine could not be asked ends the check that wants it."""
@@ -34,15 +37,14 @@ class Looks:
         start, there = self._pool.submit, cluster.there
         # The canary first: it needs the longest, and the others' answers do not wait for it.
         self._controls = start(ask.controls, cluster)
-        self._canary = start(lambda: canary.fly(cluster, artifacts, self.paused()))
+        self._topics = start(settled_topics, cluster)
+        self._canary = start(self._fly)
         self._machines = {n: start(self._look, v) for n, v in there(cluster.managed).items()}
         # A producer's clock is its owner's to keep.
         ours = {n: m for n, m in there(cluster.machines).items() if n not in cluster.producers}
         self._clocks = {n: start(self._clock, m) for n, m in ours.items()}
         self._servers = start(ask.everything, cluster, {}, ("voters", "brokers"))
-        # Not by `everything`: it gives all questions about the topics together the time for one.
         self._registry = start(lambda: snapshot.registry(ask.registry(cluster)))
-        self._topics = start(lambda: snapshot.topics(ask.topics(cluster)))
 
     def sets(self, name: str) -> list[FileSet]:
         """The sets as rendered for a host or a witness."""
@@ -90,6 +92,10 @@ class Looks:
         """Let go of whatever is still being asked."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
+    def _fly(self) -> canary.Flight:
+        wait([self._topics])  # each broker must lead its partition of the canary's topic
+        return canary.fly(self.cluster, self.artifacts, self.paused())
+
     def _look(self, machine: Machine) -> MachineSeen:
         paths = machines.archives(self.cluster, machine, self.artifacts)
         owners = machines.owners(self.cluster, machine)
@@ -102,6 +108,19 @@ class Looks:
             if isinstance(error, Unreachable):
                 raise error
         return machines.clock(self.cluster, machine)
+
+
+def settled_topics(cluster: Cluster) -> TopicsSeen:
+    """Return the topics, after waiting for the preferred leaders that are in sync and about to be
+    elected. `status` says `full` before that.
+    """
+    for _ in turns(HAND_BACK_SECONDS, 1):
+        # Not by `everything`: it gives all questions about the topics together the time for one.
+        seen = snapshot.topics(ask.topics(cluster))
+        every = (one for topic in seen.topics.values() for one in topic.partitions if one.replicas)
+        if not any(p.leader not in (p.replicas[0], -1) and p.replicas[0] in p.isr for p in every):
+            break
+    return seen
 
 
 def _answer[T](future: Future[T], name: str) -> T:
