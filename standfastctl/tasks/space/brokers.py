@@ -23,6 +23,7 @@ from standfastd.servers import hold
 
 SEGMENTS = Path(__file__).with_name("segments.py")
 FULL = 0.01  # the free share of a disk below which its broker cannot be relied on
+START_BYTES = 2**20  # with less room, a broker crashes as it rebuilds its indexes
 ANSWER = 10.0
 
 
@@ -42,7 +43,8 @@ def with_reserve_due(seen: Mapping[str, Disk]) -> list[str]:
 
 def revive(cluster: Cluster, seen: Mapping[str, Disk], seconds: float) -> None:
     """Give up the reserve on each full disk, and wait until its broker, which systemd keeps
-    restarting, has joined the others. Producers are held back as soon as any broker answers.
+    restarting, has joined the others. Producers are held back as soon as any broker answers. A
+    broker whose disk has filled up again is waited for only while a partition has no leader.
     """
     full = with_reserve_due(seen)
     print(f"giving up the reserve on {listed(full)}, and waiting for the brokers", flush=True)
@@ -55,10 +57,15 @@ def revive(cluster: Cluster, seen: Mapping[str, Disk], seconds: float) -> None:
             if up and unheld:
                 hold.begin([cluster.brokers[name] for name in up])
                 unheld = False
-            if up >= set(full) and not unheld:
-                every = questions.kafka_partitions(cluster.brokers[full[0]], ANSWER).values()
-                if every and all(one.leader >= 0 for one in every):
+            if up and not unheld and _all_led(cluster.brokers[min(up)]):
+                down = disks(cluster, set(full) - up).values()
+                if all(disk.free < START_BYTES for disk in down):
                     return
+
+
+def _all_led(broker: str) -> bool:
+    every = questions.kafka_partitions(broker, ANSWER).values()
+    return bool(every) and all(one.leader >= 0 for one in every)
 
 
 def serving(cluster: Cluster, names: Iterable[str]) -> set[str]:

@@ -118,6 +118,22 @@ def test_the_reserve_is_given_up_first_but_not_in_a_dry_run(fake, prune):
     assert (prune("--yes --wait 9"), revive.call_args.args[2]) == ((0, [300] * 3), 9)
 
 
+@pytest.mark.parametrize(
+    ("free", "leader", "looks"), [(0, 1, 1), (brokers.START_BYTES, 1, 9), (0, -1, 9)]
+)
+def test_a_broker_without_room_is_waited_for_only_as_a_leader(fake, hosts, free, leader, looks):
+    """The reserve has gone to something else, as to the journal on the same disk."""
+    hosts.up.remove("kafka3")
+    full = Disk(size=100 * brokers.START_BYTES, free=0, freeing=0, reserve=True, replicas={})
+    fake.patch(brokers, "disks", lambda _, of, *__: dict.fromkeys(of, replace(full, free=free)))
+    fake.patch(brokers, "turns", lambda *_: range(9))
+    fake.patch(brokers.hold, "begin", Mock())
+    led = Mock(return_value={TRADES: SimpleNamespace(leader=leader)})
+    fake.patch(brokers.questions, "kafka_partitions", led)
+    brokers.revive(LAB, dict.fromkeys(LAB.hosts, full), 60)
+    assert led.call_count == looks
+
+
 def test_a_time_spares_the_segment_with_later_records(prune):
     assert prune("--yes --before 1970-01-01T05:30Z") == (0, [500] * 3)
 
