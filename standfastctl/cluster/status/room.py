@@ -41,7 +41,7 @@ def _disk(cluster: Cluster, name: str, machine: MachineSeen) -> Cause | None:
     what = f"{name}'s disk has {show_size(here.free)} of {show_size(here.size)} left"
     if growth and not (tight or (topic and forecast)):
         return Cause(f"{what}, less than the last day's records took", "standfastctl plan", "full")
-    what += f"; {forecast or 'its broker stops when the disk is full'}"
+    what += f"; {forecast if forecast and here.free else 'its broker stops when the disk is full'}"
     what += f"; the topic {topic} grows most" if topic else ""
     prune = f"standfastctl prune --records={topic or 'all'}"
     if tight and (topic or 2 * disk.used > here.size - here.free):

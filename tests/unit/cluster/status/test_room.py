@@ -45,6 +45,10 @@ def test_the_next_step(free, used, growth, state, step):
     assert ("full in 3 min; the topic trades grows most" in found.line) is (growth is FLOOD)
 
 
+def test_a_full_disk_has_no_forecast():
+    assert "0 B of" in (line := judged(0.0, 0.8, FLOOD).line) and "full in" not in line
+
+
 def test_a_hold_is_an_outage_and_an_administrators_own_denial_is_not_it():
     found = judged(0.04, 0.8, FLOOD, HOLD)
     assert found.headline.startswith("down: producers are held back")
