@@ -20,6 +20,7 @@ from standfastctl.cluster.observed.seen import (
 from standfastctl.errors import Unreachable
 from standfastctl.queries import ask
 from standfastctl.verify import canary, machines
+from standfastctl.verify.canary import Flight
 from standfastctl.verify.outcome import unasked
 
 HAND_BACK_SECONDS = 30.0  # a probe elects its broker within 15 s of its return to the ISRs
@@ -84,7 +85,7 @@ class Looks:
         """The consumers that are paused."""
         return [name for name, control in self.controls().items() if control.paused_by]
 
-    def canary(self) -> canary.Flight:
+    def canary(self) -> Flight:
         """What became of this session's canary."""
         return self._canary.result()
 
@@ -92,7 +93,7 @@ class Looks:
         """Let go of whatever is still being asked."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
-    def _fly(self) -> canary.Flight:
+    def _fly(self) -> Flight:
         wait([self._topics])  # each broker must lead its partition of the canary's topic
         return canary.fly(self.cluster, self.artifacts, self.paused())
 
