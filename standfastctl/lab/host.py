@@ -135,7 +135,8 @@ def make_disk(plan: Plan, host: str, fill: Callable[[Path], None] = lambda _: No
     with unfinished.open("wb") as file:
         file.truncate(_image_size(plan, host))
     lazily = "lazy_itable_init=1,lazy_journal_init=1"
-    run("mkfs.ext4", "-q", "-F", "-E", lazily, unfinished, place=host)
+    # No blocks for root alone: an overlay lets any user write into them, beyond what df shows.
+    run("mkfs.ext4", "-q", "-F", "-m", "0", "-E", lazily, unfinished, place=host)
     fill(unfinished)
     unfinished.rename(image)
 

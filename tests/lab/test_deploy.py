@@ -136,7 +136,7 @@ def test_an_unreachable_host_stops_a_deploy_before_any_other_is_changed(
 
 @contextmanager
 def full_disk(cluster: Cluster, host: str) -> Iterator[None]:
-    """Every block taken, those too that are kept for root."""
+    """Every block taken."""
     ballast = "/var/tmp/ballast"
     fill = f"""
         free=$(stat -f -c '%f' /var/tmp); size=$(stat -f -c '%S' /var/tmp)
