@@ -34,6 +34,7 @@ from standfastctl.tasks.space import brokers, readers
 from standfastctl.tasks.times import moment
 
 FREEING = 480.0  # seconds: Kafka looks for segments every 5 minutes at its default, then waits one
+NO_BROKER = "no broker is up to say who has read them"
 DELETE = Question("Delete these records permanently?", in_lab=True)
 LOSE_UNREAD = Question(
     "Some have not been read, and are lost for good. Type unread to confirm:",
@@ -146,7 +147,7 @@ def chosen(cluster: Cluster, records: str, up: bool) -> list[str]:
 def choose(cluster: Cluster, going: Segments, up: bool, unread: bool) -> Choice:
     """Sort the segments by whether everybody has passed them."""
     places = {place for place, _ in going}
-    marks = dict.fromkeys(places, (0, "no broker is up to say who has read them"))
+    marks = dict.fromkeys(places, (0, NO_BROKER))
     if places and up:
         marks = readers.passed(cluster, places, patient=not unread)
     passed: Segments = []
@@ -202,7 +203,10 @@ def _require_room(disks: Mapping[str, Disk], choice: Choice, records: str, unrea
     step = "add disk space, remove files that are not Kafka's, or delete a whole topic"
     if choice.unread and not unread:
         anyway = resume.command(unread=True)
-        step = f"let the readers catch up, and run it again; to lose those records: {anyway}"
+        first = "let the readers catch up"
+        if NO_BROKER in choice.unread:
+            first = "so that the brokers start, add disk space or remove files that are not Kafka's"
+        step = f"{first}, and run it again; to lose those records: {anyway}"
     elif resume.kept("before") or records != "all":
         step = resume.command(records="all", before=False, unread=False)
     raise CommandError(f"less than {1 - USABLE:.0%} is free on {listed(short)}", step)

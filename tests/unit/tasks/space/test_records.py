@@ -158,7 +158,8 @@ def test_records_that_are_not_committed_stay(hosts, prune):
 def test_unread_records_need_their_own_consent(hosts, prune, state, first, why):
     vars(hosts).update(state)
     assert prune() == (1, [first] * 3)
-    assert f"keep: {why}" in prune.said and "let the readers catch up" in prune.said
+    step = "let the readers catch up" if hosts.up else "so that the brokers start, add disk space"
+    assert f"keep: {why}" in prune.said and f"next: {step}" in prune.said
     assert prune("--unread", "yes", "yes") == prune("--unread", "no", "unread") == (1, [first] * 3)
     assert prune("--unread", "yes", "unread") == (0, [300] * 3)
 
