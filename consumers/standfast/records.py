@@ -39,7 +39,6 @@ _LENGTH = Struct(">Q").pack
 _NOTHING = b"\xff" * 8  # in place of a length
 Place = tuple[str, int]  # topic, partition
 GENERATION = 1_000_000  # restore-site raises every leader epoch to the next multiple of this
-HANDLER_ID_BYTES = 16
 LARGEST = 2**63 - 1
 LARGEST_RECORD = 104_857_600  # bytes: no inventory lets a topic take more
 LONGEST_FEED = 1000  # bytes of a feed's id: it must fit an entry of PostgreSQL's index
@@ -176,14 +175,12 @@ def handler_id(r: Record) -> str:
     else:
         origin = f"feed {r.topic} {r.sequence} {r.feed}"
         headers = [pair for pair in r.headers if not pair[0].startswith("standfast-")]
-    return content_hash(r.key, r.value, [(origin, None), *headers])[:HANDLER_ID_BYTES].hex()
+    return content_hash(r.key, r.value, [(origin, None), *headers])[:16].hex()
 
 
 def is_digest_of(digest: bytes, record: Record) -> bool:
     """Whether a sink's digest is this record's: its `sha256`, or the id in a handler's note."""
-    if len(digest) == HANDLER_ID_BYTES:
-        return digest.hex() == handler_id(record)
-    return digest == record.sha256
+    return digest.hex() == handler_id(record) if len(digest) == 16 else digest == record.sha256
 
 
 def headers_json(headers: Headers) -> str:

@@ -16,14 +16,7 @@ from standfast.collector.sinks.schema import DISMISSED, UNSTORED
 from standfast.common.servers.stretches import Stretches
 from standfast.common.servers.topic_log import EARLIEST, LATEST, offsets_at
 from standfast.ranges import Ranges
-from standfast.records import (
-    HANDLER_ID_BYTES,
-    Place,
-    content_hash,
-    headers_of,
-    is_digest_of,
-    record_of,
-)
+from standfast.records import Place, content_hash, headers_of, is_digest_of, record_of
 
 if TYPE_CHECKING:
     from confluent_kafka import Consumer, Message
@@ -35,6 +28,7 @@ ROWS = 'SELECT "offset", sha256 FROM {} ORDER BY "offset"'  # of a sink's `betwe
 DEAD = f"""SELECT "offset", reason, whole FROM dead_letters WHERE topic_id = ? AND partition = ?
     AND "offset" >= ? AND "offset" < ? AND {UNSTORED} ORDER BY "offset" """
 KINDS, OTHERS = 20, "others"  # how many kinds of reasons are told apart
+SHA256_BYTES = 32  # a handler's note has a shorter digest
 ENDLESS = 2**62  # above every offset: a row behind the log's end is one too many
 
 
@@ -94,7 +88,7 @@ def merge(part: Part, run: Iterable[Message], rows: Iterable[tuple[int, bytes]])
 
 def _is_among(message: Message, digests: list[bytes]) -> bool:
     """Whether one of the digests is this record's. Only a handler's needs it decoded."""
-    if len(digests) == 1 and len(digests[0]) != HANDLER_ID_BYTES:
+    if len(digests) == 1 and len(digests[0]) == SHA256_BYTES:
         return digests[0] == content_hash(message.key(), message.value(), headers_of(message)[0])
     record = record_of(message)
     return any(is_digest_of(digest, record) for digest in digests)
