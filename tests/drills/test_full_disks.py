@@ -23,6 +23,7 @@ from standfastctl.demo import hosts
 from standfastctl.demo.fab import fab, roll
 from standfastctl.demo.wait import LONG, NotYet, wait_until
 from standfastctl.lab.machine import Lab
+from standfastctl.tasks.space.brokers import START_BYTES
 from tests.drills.common import servers, staged, went_well
 from tests.lab.common import everywhere, inventory_with, status, until
 from tests.lab.states import anew
@@ -141,7 +142,7 @@ def test_from_disks_without_a_byte_the_advice_leads_back(flood):
     # The last broker may lose its quorum first. It is filled as its user, like the others.
     rest = f"runuser -u kafka -- sh -c 'cat /dev/zero > {DATA}/../rest; true'"
     everywhere(cluster.hosts, lambda host: connect.run(cluster, host, rest, LONG))
-    assert set(flood.free().values()) == {0}
+    assert max(flood.free().values()) < START_BYTES  # a crashing server gives a few blocks back
     print(until(cluster, "down")[0]["headline"])
     flood.recovers(before)
     went_well(fab(cluster.path, "verify"))
