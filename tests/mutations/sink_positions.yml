@@ -59,6 +59,9 @@ consumers/standfast/collector/collect/try_sink.py:
     - why: A deploy makes no tables in a database whose owner it cannot check.
       text: keep=ours is not None
       becomes: keep=True
+    - why: A deploy changes no handler's schema in a database whose owner it cannot check.
+      text: not keep and isinstance(sink, HandlerSink)
+      becomes: "False"
     - why: A first deploy does not pass over a sink that it could not claim.
       text: "if needed:"
       becomes: "if False:"

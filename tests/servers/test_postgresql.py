@@ -408,6 +408,8 @@ def test_a_try_before_the_first_deploy_leaves_nothing(guest: None, database: Con
     assert "takes its tables" in attempt(sink, login, keep=False)
     with psycopg.connect(**database) as after:
         assert after.execute("SELECT to_regclass('records')").fetchall() == [(None,)]
+    assert "takes records" in attempt(sink, login)
+    assert "takes records" in attempt(sink, login, keep=False), "it finds the tables"
 
 
 def test_a_try_leaves_tables_of_an_earlier_version_alone(

@@ -117,6 +117,16 @@ def test_without_a_broker_a_deploy_leaves_the_database_as_it_is(sink_of, prepare
     assert prepare([PRODUCTION]) == (0, True)
 
 
+def test_without_a_broker_a_deploy_leaves_a_handlers_schema_as_it_is(books, sink_of, prepare):
+    sink_of(PRODUCTION, "new", kind=HandlerSink).open()
+    books.db.execute("COMMENT ON SCHEMA standfast_handler_new IS 'theirs:h t'")
+    comment = "SELECT obj_description('standfast_handler_new'::regnamespace, 'pg_namespace')"
+    assert prepare([None]) == (0, False)
+    assert books.db.execute(comment).fetchone() == ("theirs:h t",)
+    assert prepare([PRODUCTION]) == (0, True)
+    assert books.db.execute(comment).fetchone() == ("h:h t",)
+
+
 def test_a_first_deploy_waits_for_a_broker_to_claim_the_sink(sink_of, prepare, capsys):
     assert prepare([None], "--claim") == (1, False)
     assert "deploy again when Kafka serves" in capsys.readouterr().err

@@ -103,7 +103,7 @@ def attempt(
 ) -> str:  # fmt: skip
     """Try a sink, and return a sentence that says what it takes. Raises Failure with the remedy.
 
-    Missing tables are made. With `keep` false they are rolled back. With `cluster_ids`, it
+    Missing tables are made. With `keep` false the database stays as it is. With `cluster_ids`, it
     raises UserError for a database of any other cluster.
     """
     name = (sink := open_sink(create=False)).name
@@ -128,6 +128,8 @@ def _tried(open_sink: Callable[..., Sink], keep: bool) -> str:
             if reader.new and not keep and isinstance(sink, PostgresSink):
                 sink.rehearse()
                 return "takes its tables"
+            if not keep and isinstance(sink, HandlerSink):  # a writer would update its schema
+                return "has its tables"
             if sink.takes(Record("", "", 0, 0, None, None, [], 0, None, None, None, b"")):
                 return "takes records"
     except Outdated:  # a collector stores there already; a deploy leaves its tables alone
