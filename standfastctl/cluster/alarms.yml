@@ -122,7 +122,7 @@ hang-zookeeper:
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
 hang-kafka-controller:
   only: kraft
-  means: a controller hung, or stopped writing to ZooKeeper during a migration, and was killed unless the quorum needs it
+  means: a controller hung, could not elect after its clock was set back, or stopped writing to ZooKeeper during a migration, and was killed unless the quorum needs it
   after: 12 s
   by: probe
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down

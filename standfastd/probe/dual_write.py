@@ -12,9 +12,8 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from standfast.supervision import alarm, over
 from standfastd.probe import process
-from standfastd.probe.turns import Turns
+from standfastd.probe.stuck_controller import StuckController
 from standfastd.quorum.migrating import MIGRATION
 from standfastd.quorum.zookeeper import ZooKeeperQuorum
 from standfastd.servers import registered
@@ -24,14 +23,12 @@ if TYPE_CHECKING:
     from standfastd.probe.decide import Process
     from standfastd.servers.local import Server
 
-EVERY = 2.0  # seconds between two checks
 STILL = 6  # checks in a row without a write: longer than a move to another ZooKeeper server takes
 ANSWER, SESSION = 3.0, 6.0  # seconds
-CAUSE = "hang-kafka-controller"
 
 
-class DualWrite(Turns):
-    """`ready` returns the controller's process while it serves; `quorum` the leader's state."""
+class DualWrite(StuckController):
+    """`quorum` returns the leader's state."""
 
     def __init__(
         self,
@@ -41,26 +38,17 @@ class DualWrite(Turns):
         quorum: Callable[[float], QuorumState],
         end: Callable[[Process], str] = process.end,
     ) -> None:
-        super().__init__("the writes to ZooKeeper", EVERY)
-        self._unit, self._node = controller.unit, int(controller.named.partition("@")[0])
+        super().__init__("the writes to ZooKeeper", controller.unit, ready, end)
+        self._quorum, self._node = quorum, int(controller.named.partition("@")[0])
         self.zookeeper = ZooKeeperQuorum([zookeeper.address, *zookeeper.peers], SESSION)
-        self._ready, self._quorum, self._end = ready, quorum, end
         self._version: int | None = None
         self._still = 0
-        self._killed: Process | None = None
 
-    def turn(self, now: float) -> None:
-        """One check."""
-        main = self._ready()
-        if main and self._killed not in (None, main):
-            over(CAUSE, f"{self._unit} is responding again")
-            self._killed = None
-        version = self._written() if main and not self._killed else None
+    def _stuck(self, main: Process | None, now: float) -> str:
+        version = self._written() if main else None
         self._still = self._still + 1 if version is not None and version == self._version else 0
         self._version = version
-        if main and self._still >= STILL:
-            alarm(CAUSE, f"{self._unit} has stopped writing to ZooKeeper: {self._end(main)}")
-            self._killed = main
+        return "has stopped writing to ZooKeeper" if self._still >= STILL else ""
 
     def _written(self) -> int | None:
         """Return the version of /migration, if this controller is active and has written a record

@@ -8,6 +8,16 @@ standfastd/servers/ask_kraft.py:
     - why: A controller that the active one does not know would pass for a follower.
       text: if node not in (*leader.voters, *leader.observers)
       becomes: if False
+standfastd/probe/clock_back.py:
+  tests: [standfastd/probe/test_clock_back]
+  without:
+    - why: A controller whose clock never went back is not killed for a lost quorum.
+      text: (behind := self._behind(main)) < BEHIND
+      becomes: (behind := self._behind(main)) < 0
+    - why: A clock that is set back on all machines does not cost the quorum.
+      text: self._quorum(ANSWER)
+      becomes: raise OSError
+
 standfastd/probe/unregistered.py:
   tests: [standfastd/probe/test_kraft, standfastd/probe/test_unregistered]
   without:
