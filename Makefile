@@ -157,6 +157,7 @@ unit: .venv/.whole ## the unit tests: two minutes, no root
 	@$(BESIDE) $(VENV)pytest -q -n 4 --dist worksteal --timeout 300 --hypothesis-profile ci tests/unit
 
 mutations: setup dist ## does a test notice where a safety mechanism is taken away, in a copy? ONLY=gate for some
+	@$(VENV)python -m compileall -q .venv/lib consumers drills roles standfastctl standfastd # or each copy would
 	@$(VENV)python -m tests.mutations $(if $(ONLY),'$(ONLY)')
 
 lint: .venv/.whole ## ruff, mypy (strict, but for the older modules that pyproject.toml lists), and which folder may import which
