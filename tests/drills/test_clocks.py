@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 import pytest
 
 from drills import faults
 from drills.faults.clocks import log_starts
-from drills.faults.machines import back
-from drills.ground import Ground
 from drills.lab import clock
 from drills.plan import Planned
 from standfastctl.cluster.model import Cluster
-from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.lab.machine import Lab
 from tests.drills.common import loaded, nothing_is_lost, staged
 from tests.drills.own_topic import committed, lost, send, topic
@@ -43,7 +39,6 @@ def test_no_record_and_no_offset_is_lost_and_the_control_loses_records(
         unguarded, resting = (send(cluster, tmp_path / name, name, 600) for name in (control, idle))
         for group in IDLE_GROUPS:
             committed(cluster, group, idle, commit=7)
-        it.voters.lead_on_a_host()
         it.stream.healthy()
         for kind, targets in (
             ("clock 15 days ahead", tuple(cluster.hosts)[:1]),
@@ -55,19 +50,13 @@ def test_no_record_and_no_offset_is_lost_and_the_control_loses_records(
             assert gone, "Kafka's own retention deleted nothing: the brokers saw no jump"
             offsets = {group: committed(cluster, group, idle) for group in IDLE_GROUPS}
             assert offsets == dict.fromkeys(IDLE_GROUPS, 7)
-        the_active_controller_dies(it)
+        # The controllers have seen a later time, and by themselves would not elect for 60 days.
+        # Writes need that election only if a broker dies too.
+        active = it.voters.serve()
+        dying = (active,) if active in cluster.hosts else (active, min(cluster.hosts))
+        faults.strike(it, Planned("silent death", dying))
         until(cluster, "full")
         print(f"{nothing_is_lost(it).acknowledged} records were acknowledged")
         assert lost(it.stream.topic, it.stream) == []
         assert lost(idle, resting) == []
         assert lost(control, unguarded), "the drills' own judge does not see it"
-
-
-def the_active_controller_dies(it: Ground) -> None:
-    """The others have seen a later time, and by themselves would not elect for 60 days."""
-    it.kill(dead := it.voters.serve())
-    began = time.monotonic()
-    wait_until(lambda: it.voters.leader() not in ("", dead), LONG, "an election")
-    it.flows()
-    print(f"{dead} died; elected, and acknowledging after {time.monotonic() - began:.0f} s")
-    back(it, [dead])
