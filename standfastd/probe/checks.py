@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from standfast.clients import identity
 from standfastd.kraft.controllers import Controllers
 from standfastd.probe.certificates import Certificates
-from standfastd.probe.clock_back import ClockBack
+from standfastd.probe.clock_back import ClockBack, fenced, leaderless
 from standfastd.probe.committed import Committed
 from standfastd.probe.dual_write import SESSION, DualWrite
 from standfastd.probe.leadership import Leadership
@@ -49,7 +49,7 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
                 found.append(TopicRepair(host.created, one, any_quorum()))
     for one in (one for one in watches if one.server.named):
         found.append(Committed(one.server, one.ready, client().quorum))
-        found.append(ClockBack(one.server.unit, one.ready, client().quorum))
+        found.append(ClockBack(one.server, one.ready, partial(leaderless, client().quorum)))
         if beside := host.servers.get("zookeeper"):
             found.append(DualWrite(one.server, beside, one.ready, client().quorum))
     if host.metadata == "zookeeper":
@@ -61,6 +61,7 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
         return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     for one in brokers:
         found += [
+            ClockBack(one.server, one.ready, partial(fenced, one.server, client().image)),
             OnKRaft(one.server, one.running, client().image),
             Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
         ]

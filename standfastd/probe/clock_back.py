@@ -1,7 +1,8 @@
-"""A controller whose clock was set back, and which is killed once the quorum needs an election.
+"""A KRaft server whose clock was set back, and which is killed once that keeps it from its work.
 
-KRaft times out by the wall clock, and Kafka's Timer keeps the latest time that it has seen. Until
-the clock is there again, a follower waits for a dead leader, and refuses to vote for another.
+Kafka times by the wall clock. Until that shows the latest time again that the process has seen, a
+controller waits for a dead leader and refuses to vote for another, and a broker does not reconnect
+to a controller that it lost meanwhile.
 """
 
 from __future__ import annotations
@@ -15,17 +16,19 @@ from standfast import textfile
 from standfast.errors import UserError
 from standfastd.on_disk.layout import RUN
 from standfastd.probe import process
-from standfastd.probe.stuck_controller import StuckController
+from standfastd.probe.stuck_server import StuckServer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
+    from standfastd.kraft.image import Image
     from standfastd.probe.decide import Process
+    from standfastd.servers.local import Server
 
 BEHIND = 10.0  # seconds: the clock catches up with less before a restart would be over
-LEADERLESS = 3.0  # seconds: longer than an election
-ANSWER = 2.0  # seconds to find the active controller
+PATIENCE = 3.0  # seconds: longer than an election
+ANSWER = 2.0  # seconds for the active controller's answer
 
 
 @dataclass(frozen=True)
@@ -36,33 +39,46 @@ class Latest:
     clock: float = 0.0
 
 
-class ClockBack(StuckController):
-    """`quorum` raises OSError unless it finds the active controller within so many seconds. A step
-    of the clock is noted in `path`, for the next probe.
+def leaderless(quorum: Callable[[float], object]) -> str:
+    """A controller's symptom. `quorum` raises OSError unless it finds the active controller."""
+    with suppress(OSError):
+        quorum(ANSWER)
+        return ""
+    return "cannot elect a leader"
+
+
+def fenced(broker: Server, image: Callable[[float], Image]) -> str:
+    """A broker's symptom. Without an active controller it could not start again."""
+    with suppress(OSError):
+        if any(n == broker.broker_id and of.fenced for n, of in image(ANSWER).brokers.items()):
+            return "stays fenced"
+    return ""
+
+
+class ClockBack(StuckServer):
+    """`symptom` says what is wrong just now, or "". A step of the clock is noted in `folder`, for
+    the next probe.
     """
 
     def __init__(
-        self, unit: str, ready: Callable[[], Process | None], quorum: Callable[[float], object],
-        end: Callable[[Process], str] = process.end, path: Path = RUN / "probe/clock.toml",
+        self, server: Server, ready: Callable[[], Process | None], symptom: Callable[[], str],
+        end: Callable[[Process], str] = process.end, folder: Path = RUN / "probe",
     ) -> None:  # fmt: skip
-        super().__init__("the controller's clock", unit, ready, end)
-        self._quorum, self._path = quorum, path
+        super().__init__(f"the clock of {server.unit}", server, ready, end)
+        self._symptom, self._path = symptom, folder / f"clock-{server.kind}.toml"
         self._latest = self._noted = Latest()
         with suppress(UserError):
-            self._latest = self._noted = textfile.read(path, Latest)
-        self._leaderless_since: float | None = None
+            self._latest = self._noted = textfile.read(self._path, Latest)
+        self._since: float | None = None  # when the symptom began
 
     def _stuck(self, main: Process | None, now: float) -> str:
-        since, self._leaderless_since = self._leaderless_since, None
-        if main is None or (behind := self._behind(main)) < BEHIND:
+        since, self._since = self._since, None
+        if main is None or (behind := self._behind(main)) < BEHIND or not (what := self._symptom()):
             return ""
-        with suppress(OSError):
-            self._quorum(ANSWER)
+        self._since = now if since is None else since
+        if time.monotonic() - self._since < PATIENCE:
             return ""
-        self._leaderless_since = now if since is None else since
-        if time.monotonic() - self._leaderless_since < LEADERLESS:
-            return ""
-        return f"cannot elect a leader, because the clock was set back by over {behind:.0f} s"
+        return f"{what} after the clock was set back by over {behind:.0f} s"
 
     def _behind(self, main: Process) -> float:
         """Return by how many seconds the clock is behind the latest that this process has seen."""

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from standfastd.probe import process
-from standfastd.probe.stuck_controller import StuckController
+from standfastd.probe.stuck_server import StuckServer
 from standfastd.quorum.migrating import MIGRATION
 from standfastd.quorum.zookeeper import ZooKeeperQuorum
 from standfastd.servers import registered
@@ -27,7 +27,7 @@ STILL = 6  # checks in a row without a write: longer than a move to another ZooK
 ANSWER, SESSION = 3.0, 6.0  # seconds
 
 
-class DualWrite(StuckController):
+class DualWrite(StuckServer):
     """`quorum` returns the leader's state."""
 
     def __init__(
@@ -38,7 +38,7 @@ class DualWrite(StuckController):
         quorum: Callable[[float], QuorumState],
         end: Callable[[Process], str] = process.end,
     ) -> None:
-        super().__init__("the writes to ZooKeeper", controller.unit, ready, end)
+        super().__init__("the writes to ZooKeeper", controller, ready, end)
         self._quorum, self._node = quorum, int(controller.named.partition("@")[0])
         self.zookeeper = ZooKeeperQuorum([zookeeper.address, *zookeeper.peers], SESSION)
         self._version: int | None = None

@@ -15,8 +15,11 @@ standfastd/probe/clock_back.py:
       text: (behind := self._behind(main)) < BEHIND
       becomes: (behind := self._behind(main)) < 0
     - why: A clock that is set back on all machines does not cost the quorum.
-      text: self._quorum(ANSWER)
+      text: quorum(ANSWER)
       becomes: raise OSError
+    - why: A clock that is set back on all machines does not cost every broker.
+      text: " and of.fenced"
+      becomes: ""
 
 standfastd/probe/unregistered.py:
   tests: [standfastd/probe/test_kraft, standfastd/probe/test_unregistered]

@@ -1,4 +1,4 @@
-"""A controller that answers, but no longer does its part, and is killed."""
+"""A server that answers, but no longer does its part, and is killed."""
 
 from __future__ import annotations
 
@@ -12,30 +12,31 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from standfastd.probe.decide import Process
+    from standfastd.servers.local import Server
 
 EVERY = 2.0  # seconds between two checks
-CAUSE = "hang-kafka-controller"
 
 
-class StuckController(Turns):
-    """`ready` returns the controller's process while it serves. Each process is killed once."""
+class StuckServer(Turns):
+    """`ready` returns the server's process while it serves. Each process is killed once."""
 
     def __init__(
-        self, name: str, unit: str, ready: Callable[[], Process | None],
+        self, name: str, server: Server, ready: Callable[[], Process | None],
         end: Callable[[Process], str],
     ) -> None:  # fmt: skip
         super().__init__(name, EVERY)
-        self._unit, self._ready, self._end = unit, ready, end
+        self._unit, self._cause = server.unit, f"hang-{server.kind}"
+        self._ready, self._end = ready, end
         self._killed: Process | None = None
 
     def turn(self, now: float) -> None:
         """One check."""
         main = self._ready()
         if main and self._killed not in (None, main):
-            over(CAUSE, f"{self._unit} is responding again")
+            over(self._cause, f"{self._unit} is responding again")
             self._killed = None
         if (why := self._stuck(None if self._killed else main, now)) and main:
-            alarm(CAUSE, f"{self._unit} {why}: {self._end(main)}")
+            alarm(self._cause, f"{self._unit} {why}: {self._end(main)}")
             self._killed = main
 
     @abstractmethod
