@@ -110,7 +110,7 @@ under-min-isr:
   by: probe
   do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung, or its replicas are stuck, as after a full disk, without a reachable voter, or after its clock was set back; it was killed, unless others are unreachable too
+  means: a broker hung, or its replicas are stuck, as after a full disk or without a reachable voter; it was killed, unless others are unreachable too. One that stays fenced for 3 s after its clock was set back is always killed
   after: 12 s; 1 min for stuck replicas
   by: probe
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
@@ -122,7 +122,7 @@ hang-zookeeper:
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
 hang-kafka-controller:
   only: kraft
-  means: a controller hung, could not elect after its clock was set back, or stopped writing to ZooKeeper during a migration, and was killed unless the quorum needs it
+  means: a controller hung, or stopped writing to ZooKeeper during a migration, and was killed unless the quorum needs it. One that cannot elect for 3 s after its clock was set back is always killed
   after: 12 s
   by: probe
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down
