@@ -19,7 +19,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from tests.mutations.mechanisms import ROOT, Mechanism, load
-from tests.mutations.trial import Trial
+from tests.mutations.trial import TIMED_OUT, Trial
 
 EVERY = 0.1  # seconds between two looks at the tests that run
 
@@ -92,6 +92,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         for one, failed in tried(ROOT, real, args.workers):
             found.append((one, failed))
             how = "noticed" if failed else "[red]missed[/red]"
+            how += TIMED_OUT if failed.endswith(TIMED_OUT) else ""
             console.print(f"{len(found)}/{len(real)}  {how}  {one.file}: {one.why}", soft_wrap=True)
     except ValueError as error:
         print(f"standfast: mutations: {error}", file=sys.stderr)

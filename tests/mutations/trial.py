@@ -19,6 +19,7 @@ from tests.mutations.mechanisms import Mechanism
 LEFT_OUT = shutil.ignore_patterns(".*", "build", "journal")
 # A test that hangs without its mechanism has noticed; so a minute is enough for one.
 OPTIONS = "-q -ra -x --tb=no -p no:cacheprovider -p pytest_timeout --timeout 60"
+TIMED_OUT = " (timed out)"  # which a busy machine can cause as well
 ALL = 900.0  # seconds for all tests of a mechanism
 FAILED = re.compile(r"^(?:FAILED|ERROR) (?:\S*/)?([^\s/]+::.+?)(?: - .*)?$", re.MULTILINE)
 SKIPPED = re.compile(r"^SKIPPED .*", re.MULTILINE)
@@ -81,7 +82,7 @@ class Trial:
         assert self._tests is not None
         said = (self._folder / "said").read_text(encoding="utf-8", errors="replace")
         if found := FAILED.search(said):
-            return found[1]
+            return found[1] + (TIMED_OUT if " - Failed: Timeout" in found[0] else "")
         skipped = SKIPPED.search(said)
         if self._tests.returncode == 0 and not skipped:
             return ""

@@ -42,6 +42,15 @@ def test_what_a_test_misses_is_told_from_what_it_notices(small: Path) -> None:
     assert {path: path.read_bytes() for path in small.iterdir()} == before
 
 
+def test_a_timeout_is_told_from_a_failed_assertion(small: Path) -> None:
+    test = small / "test_limited.py"
+    test.write_text(
+        "import pytest\n" + test.read_text().replace("def ", "@pytest.mark.timeout(1)\ndef ")
+    )
+    hangs = without("n = max(n, 0)", "__import__('time').sleep(30)")
+    assert dict(tried(small, [hangs], 1)) == {hangs: "test_limited.py::test_limit (timed out)"}
+
+
 def test_an_entry_that_is_out_of_date_is_named(small: Path) -> None:
     for text in ("gone", "n"):
         with pytest.raises(ValueError, match=f"limited.py: found .* times, not once: '{text}'"):
