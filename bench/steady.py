@@ -10,6 +10,7 @@ from __future__ import annotations
 import sys
 import time
 from collections import defaultdict
+from concurrent.futures import Future, wait
 
 from confluent_kafka import TopicPartition
 
@@ -95,6 +96,7 @@ def _load(site: Site, seconds: float) -> float:
     brokers = site.cluster.bootstrap.split(",")
     producer = clients.producer(clients.default_settings("producer"), brokers)
     admin, began, sent = clients.admin(brokers), time.monotonic(), 0
+    deletions: list[Future[object]] = []
     while time.monotonic() - began < seconds:
         for number in range(BURST):
             producer.produce(TOPIC, growth.RECORD, partition=number % PARTITIONS)
@@ -102,8 +104,11 @@ def _load(site: Site, seconds: float) -> float:
         while len(producer) > BURST // 2:  # the queue never runs dry
             if producer.poll(0.05) == 0 and time.monotonic() > deadline:
                 raise OSError(f"the brokers did not take the records within {LIMIT} s")
-        admin.delete_records([TopicPartition(TOPIC, number, -1) for number in range(PARTITIONS)])
-    return (sent - len(producer)) / (time.monotonic() - began)
+        ends = [TopicPartition(TOPIC, number, -1) for number in range(PARTITIONS)]
+        deletions += admin.delete_records(ends).values()
+    rate = (sent - len(producer)) / (time.monotonic() - began)
+    wait(deletions, LIMIT)  # librdkafka can crash if its client is closed with one in flight
+    return rate
 
 
 if __name__ == "__main__":
