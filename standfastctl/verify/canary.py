@@ -24,12 +24,18 @@ from standfastctl.cluster.files.layout import COLLECTOR
 from standfastctl.cluster.files.render import Artifacts
 from standfastctl.cluster.health.finding import Finding
 from standfastctl.cluster.model import Cluster, Collector, Host
+from standfastctl.cluster.observed.seen import GroupSeen
+from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.cluster.settings.values import producer_settings
+from standfastctl.queries import ask
 from standfastctl.verify import machines
 
 CODECS = ("snappy", "zstd")
 ACKNOWLEDGED = 30.0  # seconds for an acknowledgement: just after a boot, 10 can be too few
 ARRIVED = 20.0  # seconds until it is in every sink
+# Seconds for a collector that works off a backlog, as on a new host: it first stores all that it
+# has read ahead.
+BACKLOG = 180.0
 PAUSE = 0.5
 
 
@@ -53,6 +59,25 @@ class Flight:
     complaints: dict[str, str] = field(default_factory=dict)
     waited: float = 0.0
     misplaced: dict[int, str] = field(default_factory=dict)  # not its preferred leader: id to host
+
+
+@dataclass
+class Backlogs:
+    """Whether collectors that are behind still advance. Times count from the canary's start."""
+
+    cluster: Cluster
+    before: Mapping[str, GroupSeen] = field(default_factory=dict)
+    advanced: float = 0.0
+
+    def worth_waiting(self, names: Collection[str], waited: float) -> bool:
+        """Whether the canary was sent, or one of these advanced, less than ARRIVED seconds ago."""
+        if waited >= ARRIVED / 4:  # a canary that is on time costs no question
+            seen = snapshot(ask.everything(self.cluster, {}, ("groups",), seconds=ARRIVED))
+            now = {name: group for name in names if (group := seen.group(name)).behind}
+            if any(now[n].committed != self.before[n].committed for n in now.keys() & self.before):
+                self.advanced = waited
+            self.before = now
+        return waited - self.advanced < ARRIVED
 
 
 def taken(flight: Flight, broker: int) -> list[Finding]:
@@ -97,14 +122,15 @@ def fly(cluster: Cluster, artifacts: Artifacts, paused: Collection[str] = ()) ->
     sent = [broker for broker in there if broker not in flight.unsent]
     began = time.monotonic()
     left = {n: of for n, of in cluster.with_sinks.items() if sent and n not in paused}
-    for turn, _ in enumerate(turns(ARRIVED, PAUSE) if left else ()):
+    backlogs = Backlogs(cluster)
+    for turn, _ in enumerate(turns(BACKLOG, PAUSE) if left else ()):
         _ask(cluster, artifacts, flight, left, turn)
         flight.waited = time.monotonic() - began
         for name in list(left):
             came = Counter(a.partition for a in flight.arrivals.get(name, set()))
             if all(came[flight.partitions[broker]] >= len(CODECS) for broker in sent):
                 del left[name]
-        if not left:
+        if not left or not backlogs.worth_waiting(left, flight.waited):
             break
     return flight
 

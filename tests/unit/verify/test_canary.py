@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,7 +11,8 @@ from standfast import clients
 from standfast.common.protocol.requests import Request
 from standfast.common.servers import questions
 from standfastctl import connect
-from standfastctl.verify.canary import CODECS, Flight, _send, landed
+from standfastctl.verify import canary
+from standfastctl.verify.canary import CODECS, Arrival, Flight, _send, landed
 from tests.unit.kafka_base import Kafka
 from tests.unit.verify_base import lab
 
@@ -49,3 +51,42 @@ def test_a_partition_that_lies_on_another_broker_names_the_command_that_moves_it
     flight.unsent = _send(lab(), flight, "zstd")
     assert flight.misplaced == {2: "kafka2"}
     assert "standfastctl add kafka2" in str(landed(flight, "collector", 2)[0])
+
+
+@pytest.mark.parametrize(
+    ("advances_until", "behind", "arrives", "waited"),
+    [
+        (999, True, 60, 60),  # a new host's collector
+        (0, True, 60, 20),  # it is stuck
+        (30, True, 60, 50),  # it gets stuck
+        (999, False, 60, 20),  # it has no backlog, and so has missed the canary
+        (999, True, 999, 180),
+    ],
+)
+def test_a_canary_is_awaited_while_a_collector_works_off_a_backlog(
+    advances_until, behind, arrives, waited, monkeypatch
+):
+    clock = SimpleNamespace(now=0)
+
+    def turns(seconds, _every):
+        for clock.now in range(int(seconds) + 1):
+            yield
+
+    def tallied(_cluster, _artifacts, flight, left, _turn):
+        rows = {Arrival(p, n, b) for b, p in flight.partitions.items() for n in range(len(CODECS))}
+        flight.arrivals = dict.fromkeys(left, rows) if clock.now >= arrives else {}
+
+    def answers(cluster, *_, **__):
+        offset = min(clock.now, advances_until)
+        group = {"committed": {"trades": {"0": offset}}, "waiting": 1.0}
+        group["behind"] = [{"topic": "trades", "partition": 0, "offset": offset}] * behind
+        return {"at": 0, "groups": dict.fromkeys(cluster.consumers, group)}
+
+    monkeypatch.setattr(canary, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    monkeypatch.setattr(canary, "turns", turns)
+    monkeypatch.setattr(canary, "_send", lambda *_: {})
+    monkeypatch.setattr(canary, "_ask", tallied)
+    monkeypatch.setattr(canary.ask, "everything", answers)
+    flight = canary.fly(lab(), None)
+    assert flight.waited == waited
+    assert bool(landed(flight, "collector", 1)) == (arrives > waited)
