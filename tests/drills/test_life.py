@@ -64,6 +64,11 @@ class Life:
     def destroyed(self, count):
         names = sorted(self.chance.sample(list(self.cluster.hosts), count))
         destroy(self.cluster, self.stream, names)
+        self.filled()
+
+    def filled(self):
+        """A new host's collector reads the whole log, which grows with the test's duration."""
+        self.stream.caught_up(LONGEST)
 
     def migrated(self):
         self.changed(metadata="kraft")
@@ -94,6 +99,7 @@ class Life:
         self.run("add", "kafka4")
         self.run("roll", "--yes")
         assert self.stream.seen.brokers().leads("kafka4")
+        self.filled()
 
     def cut(self):
         lab = Lab.load(self.cluster.path)
