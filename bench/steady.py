@@ -107,7 +107,7 @@ def _load(site: Site, seconds: float) -> float:
         ends = [TopicPartition(TOPIC, number, -1) for number in range(PARTITIONS)]
         deletions += admin.delete_records(ends).values()
     rate = (sent - len(producer)) / (time.monotonic() - began)
-    wait(deletions, LIMIT)  # librdkafka can crash if its client is closed with one in flight
+    wait(deletions, LIMIT)  # none is in flight when the client closes
     return rate
 
 
