@@ -61,6 +61,16 @@ class Life:
         staged(self.cluster.path)
         self.run("roll", "--yes")
 
+    def rolled_or_resumed(self):
+        """A roll that stops at its gate is resumed once, as it advises."""
+        first = roll(self.cluster.path, seconds=LONGEST)
+        print(first.text, flush=True)
+        if first.code:
+            assert "run standfastctl roll to resume" in first.text
+            assert "rolled back" not in first.text
+            self.stream.healthy()
+            self.run("roll", "--yes")
+
     def destroyed(self, count):
         names = sorted(self.chance.sample(list(self.cluster.hosts), count))
         destroy(self.cluster, self.stream, names)
@@ -77,29 +87,24 @@ class Life:
 
     def upgraded(self):
         """Kafka 3.9 has no pre-vote. So while the quorum is mixed, a controller that starts slowly
-        causes elections, and the roll may stop at its gate. It is resumed once, as it advises.
+        causes elections.
         """
         self.edited(on_kafka4(self.cluster.path))
         staged(self.cluster.path)
-        first = roll(self.cluster.path, seconds=LONGEST)
-        print(first.text, flush=True)
-        if first.code:
-            assert "run standfastctl roll to resume" in first.text
-            assert "rolled back" not in first.text
-            self.stream.healthy()
-            self.run("roll", "--yes")
+        self.rolled_or_resumed()
         self.changed(controller__metadata_version="4.4")
         self.rolled()
 
     def grown(self):
+        """Nine servers and a collector that fills its file leave two cores no room for a roll."""
         self.changed(hosts__kafka4={"address": "198.18.0.16", "broker_id": 4})
         with outside():
             Lab.load(self.cluster.path).up(bare=[])
         connect.read_ssh_anew()
         self.run("add", "kafka4")
-        self.run("roll", "--yes")
-        assert self.stream.seen.brokers().leads("kafka4")
         self.filled()
+        self.rolled_or_resumed()
+        assert self.stream.seen.brokers().leads("kafka4")
 
     def cut(self):
         lab = Lab.load(self.cluster.path)
