@@ -22,7 +22,7 @@ def is_narrowed() -> bool:
 @deploy("Start the voters")
 def start(quorum: Quorum | None = None) -> None:
     quorum = quorum or cluster().quorum
-    wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline 90"
+    wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline 180"
     activate(
         name=f"Start {quorum.title}, and wait until it is serving",
         sets=[roles.rendered()[quorum.service]],
