@@ -281,9 +281,8 @@ def test_what_the_brokers_refuse_for_good_is_told_from_what_a_resume_would_send(
     broker.refuse(KafkaError.MSG_SIZE_TOO_LARGE)
     command = ["feed", "--bootstrap", broker.bootstrap, "--topic", "trades", "--generate", "1"]
     assert main([*command, "--no-progress"]) == 1
-    said = capsys.readouterr().err
-    assert "standfast: feed: 1 refused by the brokers for good: sequences 1\n" in said
-    assert "not acknowledged" not in said
+    said = [line for line in capsys.readouterr().err.splitlines() if line.startswith("standfast: ")]
+    assert said == ["standfast: feed: 1 refused by the brokers for good: sequences 1"]
 
 
 def test_numbers_in_any_order_are_missing_until_acknowledged() -> None:
