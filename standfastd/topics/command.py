@@ -19,7 +19,7 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import (
     AlterConfigOpType,
     ConfigEntry,
@@ -35,7 +35,7 @@ from standfast.supervision import turns
 from standfastd.retention.dating import date_records
 from standfastd.retention.log import Log
 from standfastd.topics import order, repair, rights
-from standfastd.topics.again import PAUSE, Unavailable, answer
+from standfastd.topics.again import PAUSE, Unavailable, answer, passes
 from standfastd.topics.plan import (
     CREATE,
     PARTITIONS,
@@ -66,20 +66,6 @@ T = TypeVar("T")
 PATIENCE = 5.0
 CONTACT = 5.0  # seconds until one of the brokers answers, two of three being dead
 EACH = 0.1  # seconds added to the deadline for each partition and each grant
-
-
-# Errors that pass while a new controller is elected, beside those librdkafka calls retriable.
-PASSING = {
-    KafkaError._TIMED_OUT,
-    KafkaError._TRANSPORT,
-    KafkaError._DESTROY_BROKER,  # the broker that was asked has left the metadata
-    KafkaError.REQUEST_TIMED_OUT,
-    KafkaError.NOT_CONTROLLER,
-    KafkaError.UNKNOWN_TOPIC_OR_PART,  # not every broker knows a new topic yet
-    # From a repeated request: the first one timed out, and succeeded.
-    KafkaError.TOPIC_ALREADY_EXISTS,
-    KafkaError.INVALID_PARTITIONS,
-}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -353,9 +339,8 @@ def _result(future: Any, place: str, what: str) -> Any:
     try:
         return future.result()
     except KafkaException as error:
-        cause = error.args[0]
-        kind = Unavailable if cause.retriable() or cause.code() in PASSING else Failure
-        raise kind(place, f"{what}: {cause.str()}") from error
+        kind = Unavailable if passes(error) else Failure
+        raise kind(place, f"{what}: {error.args[0].str()}") from error
 
 
 def _print(changes: list[Change]) -> None:

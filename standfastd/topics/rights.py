@@ -14,7 +14,7 @@ from standfast.supervision import turns
 from standfastd.servers import grants, passwords, quotas, registered
 from standfastd.servers.ask_kafka import words
 from standfastd.topics import surplus
-from standfastd.topics.again import PAUSE, Unavailable, answer
+from standfastd.topics.again import PAUSE, Unavailable, answer, passes
 from standfastd.topics.plan import Change, Desired, adopted, not_allowed, not_known, not_limited
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def give(admin: AdminClient, desired: Desired, end: float) -> None:
             if free:
                 quotas.give(desired.bootstrap, free, PATIENCE)
         except (KafkaException, OSError) as error:
-            final = isinstance(error, KafkaException) and not error.args[0].retriable()
+            final = isinstance(error, KafkaException) and not passes(error)
             if final or time.monotonic() > end:
                 who = (denied[0] if denied else free[0]).principal
                 raise Failure(who, f"cannot create its ACLs: {words(error)}") from error
