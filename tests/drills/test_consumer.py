@@ -18,7 +18,7 @@ from standfastctl.demo import hosts
 from standfastctl.demo.fab import fab
 from standfastctl.demo.wait import LONG, wait_until
 from tests.drills.common import nothing_is_lost, staged, went_well
-from tests.lab.common import inventory_with, status
+from tests.lab.common import inventory_with, status, until
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long", on="full")
 SOURCE = Path("build/drills/numbers_seen.py")  # in the project's folder
@@ -115,6 +115,7 @@ def test_a_pause_holds_on_a_host_that_was_off_and_through_its_boot(ground):
 
     before = tell("pause")
     wait_until(lambda: all(held()), LONG, f"the hold on {off}", 2)
+    until(cluster, "full")
     assert "standfastctl consumer resume archive" in ran(cluster, "status").text
     ground.stream.whole(elect=True)
     ran(cluster, "verify")
