@@ -248,7 +248,8 @@ def test_empty_disks_in_a_running_cluster_are_formatted_by_a_deploy_alone(cluste
     host = list(cluster.hosts)[-1]
     servers, metas = "kafka kafka-controller", f"{DATA}/meta.properties {METADATA}/meta.properties"
     ids = connect.run(cluster, host, f"grep cluster.id {metas}")
-    empty = f"rm -rf {DATA} {DATA}.formatted {METADATA} {METADATA}.formatted"
+    # meta.properties goes first: beside it, the probe makes its reserve again.
+    empty = f"rm -rf {metas} {DATA} {DATA}.formatted {METADATA} {METADATA}.formatted"
     start = f"{{ systemctl start {servers} || true; }}"  # the gates refuse
     connect.run(cluster, host, sh(f"systemctl stop {servers}", empty, start), LONG)
     try:
