@@ -22,7 +22,7 @@ from standfastctl.cluster.plan.left_alone import SURPLUS
 from standfastctl.cluster.plan.producers import PARTITIONER
 from standfastctl.connect import allow, cluster
 
-ANSWER = 120  # seconds for brokers that have just started to describe the topics
+ANSWER = 180  # seconds for brokers that have just started to describe the topics, or to change them
 
 
 @operation()
@@ -50,7 +50,7 @@ def apply(tool: str, wanted: FileSet) -> Iterator[str | FunctionCommand]:
     without = [f"--without={broker}" for broker in sorted(cluster().dead_brokers)]
     command = shlex.join([tool, "topics", TOPICS, *unset, *surplus, *rekey, *without])
     yield FunctionCommand(consented, (command, machines), {})
-    yield f"{command} --apply"
+    yield f"{command} --deadline={ANSWER} --apply"
 
 
 def consented(state: State, host: Host, command: str, machines: consent.Machines) -> bool:

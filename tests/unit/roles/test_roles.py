@@ -346,13 +346,15 @@ def test_passwords_are_set_until_the_files_that_have_them_are_in_place(
         monkeypatch.setattr(topics, "read", lambda _, here=here: here)
         # The check for consent, then the change.
         assert len(list(topics.apply._inner("/opt/x/standfast", files))) == 2 * done
-    assert list(topics.apply._inner("standfast", wanted))[-1].endswith(" --without=2 --apply")
+    assert list(topics.apply._inner("standfast", wanted))[-1].endswith(
+        " --without=2 --deadline=180 --apply"
+    )
     monkeypatch.setenv("ALLOW", "surplus:old,peer:x")
     *_, command = topics.apply._inner("standfast", replace(wanted, secrets=frozenset()))
-    assert command.endswith("topics.toml --surplus=old --without=2 --apply")
+    assert command.endswith("topics.toml --surplus=old --without=2 --deadline=180 --apply")
     monkeypatch.setenv("ALLOW", "partitioner:trades")
     *_, command = topics.apply._inner("standfast", replace(wanted, secrets=frozenset()))
-    assert command.endswith("topics.toml --rekey=trades --without=2 --apply")
+    assert command.endswith("topics.toml --rekey=trades --without=2 --deadline=180 --apply")
 
 
 def test_the_topics_are_judged_before_they_are_staged_however_many(tmp_path: Path) -> None:
