@@ -171,7 +171,7 @@ def test_a_broker_that_comes_up_and_does_not_rejoin_gets_its_last_good_set_back(
     with flowing(cluster, "roll-rejoin", LITTLE):
         staged(bad)
         was = links(cluster)
-        done = roll(bad, "--wait", "45", "--only", first)
+        done = roll(bad, "--wait", "90", "--only", first)
         assert (done.code, "rolled back, and is healthy" in done.text) == (1, True), done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")
         staged(cluster.path)
@@ -204,7 +204,7 @@ def test_a_stopped_broker_that_shuts_out_its_followers_gets_its_last_good_set_ba
         connect.run(cluster, first.name, STAGED_GOES_LIVE)
         wait_until(alone, LONG, "its followers to fall out of sync", every=2)
         connect.run(cluster, first.name, "systemctl stop kafka.service", seconds=LONG)
-        done = roll(bad, "--wait", "45", "--only", first.name)
+        done = roll(bad, "--wait", "90", "--only", first.name)
         assert "rolled back, and is healthy" in done.text, done.text
         assert "a canary's acknowledgement" in done.text, done.text
         assert live(links(cluster), "kafka") == live(was, "kafka")

@@ -256,7 +256,7 @@ class Stepper:
             shown = machine.units.get(step.unit, {}) if machine else {}
             if shown.get("SubState") == "start-pre" and looked - asked < READS:
                 began = looked  # after a rollback the start gate would read the whole log again
-            elif time.monotonic() - began > self.wait:
+            elif not row and time.monotonic() - began > self.wait:
                 limit = f"{self.wait:.0f} s"
                 if machine is None:  # the process's health is unknown: put nothing back
                     raise Stopped(f"{step.host} did not report on {step.name} within {limit}", own)

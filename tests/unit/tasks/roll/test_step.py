@@ -101,6 +101,20 @@ def test_a_process_is_well_after_several_healthy_looks_in_a_row(
     assert len(list(looks)) == 1
 
 
+def test_the_deadline_ends_the_wait_only_at_a_look_that_is_not_healthy(monkeypatch):
+    well = captured.seen("healthy")
+    ill = replace(well, voters=captured.seen("zookeeper-out-of-sync").voters)
+    looks = iter([well, well, well, well, well, ill, well])
+    monkeypatch.setattr(golive, "EVERY", 0.0)
+    monkeypatch.setattr(Stepper, "look_at", lambda *_: next(looks))
+    stepper = Stepper(LAB, {}, 0.0, Journal(LAB), View({}))
+    stepper.settle(DONE)
+    with pytest.raises(Stopped, match="the cluster did not recover") as stopped:
+        stepper.settle(DONE)
+    assert stopped.value.findings
+    assert len(list(looks)) == 1
+
+
 @pytest.mark.parametrize(
     "offsets",
     [
