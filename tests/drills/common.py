@@ -66,14 +66,13 @@ def nothing_is_lost(ground: Ground) -> Result:
 
 
 @contextmanager
-def flowing(
-    cluster: Cluster, name: str, rate: float, thin: bool = False, **more
-) -> Iterator[Stream]:
-    """A stream while the block runs; at its end every record is looked for."""
+def flowing(cluster: Cluster, name: str, rate: float, **more) -> Iterator[Stream]:
+    """A stream while the block runs; at its end every record is looked for. It is thin, to leave
+    the CPU to servers that restart, so its pauses read up to a second too long.
+    """
     folder = connect.ROOT / "build" / "drills" / time.strftime(f"{name}-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name=name, rate=rate, **more) as stream:
-        if thin:
-            stream.thin()
+        stream.thin()
         stream.start()
         stream.healthy()
         yield stream

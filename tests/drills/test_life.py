@@ -150,7 +150,7 @@ def test_a_life_loses_no_record(born, tmp_path, figure):
     with outside():
         programs = Programs(tmp_path, kafka_4())
     with (
-        flowing(cluster, "life", MUCH, thin=True, seed=SEED, package=root / "consumers") as stream,
+        flowing(cluster, "life", MUCH, seed=SEED, package=root / "consumers") as stream,
         programs.living("old", "orders", JAVA_RATE) as java,
     ):
         life = Life(stream, random.Random(SEED))

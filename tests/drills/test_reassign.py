@@ -59,6 +59,7 @@ def test_a_fourth_broker_joins_and_goes(
     fill(cluster, "ballast", 8, BALLAST)
     folder = connect.ROOT / "build" / "drills" / time.strftime("reassign-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name="reassign", rate=RATE) as stream:
+        stream.thin()
         stream.start()
         stream.flows()
         before, sizes = replicas(cluster), bytes_of(cluster, "kafka1")

@@ -97,7 +97,7 @@ def live(found: dict[str, str | OSError], service: str) -> dict[str, list[str]]:
 def test_a_bad_change_is_rolled_back_at_the_first_broker_and_a_good_one_reaches_all(
     cluster: Cluster, tmp_path: Path, figure: Figure
 ) -> None:
-    with flowing(cluster, "roll", LITTLE, thin=True) as stream:
+    with flowing(cluster, "roll", LITTLE) as stream:
         never = inventory_with(cluster, tmp_path, kafka__settings=NO_BROKER_STARTS)
         staged(never)
         _put_back(cluster, never, "kafka", figure)

@@ -42,6 +42,7 @@ def stream(cluster: Cluster, inventories: dict[str, Path]) -> Iterator[Stream]:
     assert done.code == 0, done.last_words
     folder = connect.ROOT / "build" / "drills" / time.strftime("voters-%Y%m%d-%H%M%S")
     with Stream(cluster, folder, name="voters", rate=RATE) as it:
+        it.thin()
         it.start()
         it.flows()
         yield it
