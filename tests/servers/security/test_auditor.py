@@ -51,7 +51,10 @@ def test_a_collector_proves_its_sink_and_refills_it(secured, become, books, tmp_
         tasks = Path(f"/proc/{collector.pid}/task").glob("*/children")
         return [int(pid) for task in tasks for pid in task.read_text().split()]
 
-    with subprocess.Popen([sys.executable, "-m", "standfast", "collect", config]) as collector:
+    # Linux shares the processor by session, as by unit on a host. In ours, other tests would leave
+    # the auditor less than a hundredth of a core.
+    command = [sys.executable, "-m", "standfast", "collect", config]
+    with subprocess.Popen(command, start_new_session=True) as collector:
         try:
             wait_until(lambda: isinstance(proven(), int) and rows(), PATIENCE, "a proof")
             (auditor,) = auditors()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from base64 import b64encode
 from collections import Counter
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -154,12 +154,17 @@ def topic_ids(bootstrap: Sequence[str], topics: Sequence[str]) -> dict[str, str]
     raise Failure("kafka", f"{what}; next: standfastctl status")
 
 
-def cluster_of(bootstrap: Sequence[str], seconds: float = ANSWER_SECONDS) -> Owner:
-    """Return the cluster as the first broker that answers knows it. Raises Unavailable."""
-    for broker in bootstrap:
+def cluster_of(bootstrap: Sequence[str]) -> Owner:
+    """Return the cluster as the first broker that answers knows it. Raises Unavailable.
+
+    All are asked at once, so that a busy one has its time and a dead one takes none.
+    """
+    pool, asked = ThreadPoolExecutor(len(bootstrap)), requests.metadata_with_ids(None)
+    answers = [pool.submit(questions.kafka_answer, one, asked, BUSY_SECONDS) for one in bootstrap]
+    pool.shutdown(wait=False)
+    for answer in as_completed(answers):
         with suppress(OSError):
-            asked = requests.metadata_with_ids(None)
-            found = parse(questions.kafka_answer(broker, asked, seconds))
+            found = parse(answer.result())
             if found.cluster_id and found.epoch >= 0:  # else it has only just started
                 return Owner(found.cluster_id, found.epoch // GENERATION, {*found.ids.values()})
     raise Unavailable("no broker tells the cluster's id")

@@ -79,7 +79,7 @@ def _cluster(config: Config, needed: bool) -> Owner | None:
     """
     for _ in turns(topic_ids.ONCE_SECONDS * needed, topic_ids.LOOK_SECONDS):
         with suppress(Unavailable):
-            return topic_ids.cluster_of(config.bootstrap, topic_ids.BUSY_SECONDS)
+            return topic_ids.cluster_of(config.bootstrap)
     if needed:
         what = f"no broker answers within {topic_ids.ONCE_SECONDS:.0f} s, so the sink of"
         remedy = "standfastctl status; deploy again when Kafka serves"

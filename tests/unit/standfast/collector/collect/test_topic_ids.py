@@ -165,6 +165,25 @@ def test_one_connection_is_asked_again_and_again_and_a_new_one_once_it_has_ended
     assert len(came) == 2
 
 
+def test_a_busy_broker_tells_the_clusters_id_while_another_is_silent(monkeypatch) -> None:
+    told, given_up = threading.Event(), []
+
+    def answer(address, _, seconds):
+        if address == "busy" and seconds > 2:
+            return ANSWER
+        if address == "silent":
+            told.wait(30)
+            given_up.append(address)
+        raise TimeoutError
+
+    monkeypatch.setattr(questions, "kafka_answer", answer)
+    found = topic_ids.cluster_of(["silent", "dead", "busy"])
+    assert (found.cluster_id, given_up) == ("6dAukLHtTdORYXNYe0YWAQ", [])
+    told.set()
+    with pytest.raises(Unavailable, match="no broker tells"):
+        topic_ids.cluster_of(["silent", "dead"])
+
+
 def test_a_brokers_answer_is_read() -> None:
     found = topic_ids.parse(ANSWER)
     assert found[:2] == ("198.18.0.13:9092", {"trades": "tc60fqscTH+mpp+E5DvGaQ"})
