@@ -340,7 +340,8 @@ class Stepper:
             self.command(back, commands.restart(back.service, back.unit, back.fingerprint))
             self.settle(back)
         except (Stopped, Declined) as error:
-            findings = [*unwell.findings, *getattr(error, "findings", [])]
+            before = [replace(f, what=f"before the rollback, {f.what}") for f in unwell.findings]
+            findings = [*before, *getattr(error, "findings", [])]
             sentence = f"{unwell}; it was rolled back, and is still unhealthy: {error}"
             raise Stopped(sentence, findings) from None
         passed = time.monotonic() - began

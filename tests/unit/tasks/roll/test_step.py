@@ -232,6 +232,20 @@ def test_a_process_that_is_not_well_gets_back_its_set_and_the_new_one_is_never_g
     assert changes == [restart("kafka", "kafka.service", name) for name in ("new", "old")]
 
 
+def test_a_failed_rollback_tells_the_bad_sets_findings_from_the_present_ones(monkeypatch):
+    now = replace(LOST, found="an error")
+
+    def settle(*_):
+        raise Unwell("it keeps crashing", [now])
+
+    monkeypatch.setattr(Stepper, "command", lambda *_: None)
+    monkeypatch.setattr(Journal, "write", lambda *_: None)
+    monkeypatch.setattr(Stepper, "settle", settle)
+    with pytest.raises(Stopped, match="still unhealthy: it keeps crashing") as stopped:
+        Stepper(LAB, {}, 0.0, Journal(LAB), View({})).put_back(STEP, Unwell("it failed", [LOST]))
+    assert list(map(str, stopped.value.findings)) == [f"before the rollback, {LOST}", str(now)]
+
+
 def test_a_new_version_of_a_script_is_watched_longer_on_its_first_host(monkeypatch):
     looks, well = [], captured.seen("healthy")
     mark = well.machines["kafka1"].set_of("large-trades").running
