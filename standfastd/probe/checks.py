@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from standfast.clients import identity
 from standfastd.kraft.controllers import Controllers
 from standfastd.probe.certificates import Certificates
-from standfastd.probe.clock_back import ClockBack, fenced, leaderless
+from standfastd.probe.clock_back import ClockBack, leaderless, on_kraft
 from standfastd.probe.committed import Committed
 from standfastd.probe.dual_write import SESSION, DualWrite
 from standfastd.probe.leadership import Leadership
@@ -19,6 +19,7 @@ from standfastd.probe.segment_repair import SegmentRepair
 from standfastd.probe.stamps import Stamps
 from standfastd.probe.stuck_copies import Fetching
 from standfastd.probe.topic_repair import TopicRepair
+from standfastd.probe.unfetched import Unfetched
 from standfastd.probe.unregistered import InZooKeeper, OnKRaft, admitted
 from standfastd.quorum.connect import connect, of_both
 from standfastd.quorum.zookeeper import ZooKeeperQuorum
@@ -56,12 +57,15 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
         for one in brokers:
             found.append(Fetching(one.server, one.ready))
             if not host.controllers:  # in a migration the broker may run in KRaft mode already
-                quorum = ZooKeeperQuorum(list(host.voters.values()), SESSION)
-                found.append(InZooKeeper(one.server, one.ready, quorum))
+                ensemble = partial(ZooKeeperQuorum, old, SESSION)
+                found += [
+                    InZooKeeper(one.server, one.ready, ensemble()),
+                    ClockBack(one.server, one.ready, Unfetched(one.server, ensemble().brokers)),
+                ]
         return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     for one in brokers:
         found += [
-            ClockBack(one.server, one.ready, partial(fenced, one.server, client().image)),
+            ClockBack(one.server, one.ready, on_kraft(one.server, client().image)),
             OnKRaft(one.server, one.running, client().image),
             Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
         ]

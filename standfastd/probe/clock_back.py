@@ -1,8 +1,8 @@
-"""A KRaft server whose clock was set back, and which is killed once that keeps it from its work.
+"""A server whose clock was set back, and which is killed once that keeps it from its work.
 
 Kafka times by the wall clock. Until that shows the latest time again that the process has seen, a
 controller waits for a dead leader and refuses to vote for another, and a broker does not reconnect
-to a controller that it lost meanwhile.
+to a controller that it lost meanwhile. In both modes, a broker may stop fetching a partition.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from standfast.errors import UserError
 from standfastd.on_disk.layout import RUN
 from standfastd.probe import process
 from standfastd.probe.stuck_server import StuckServer
+from standfastd.probe.unfetched import Unfetched
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -53,6 +54,12 @@ def fenced(broker: Server, image: Callable[[float], Image]) -> str:
         if any(n == broker.broker_id and of.fenced for n, of in image(ANSWER).brokers.items()):
             return "stays fenced"
     return ""
+
+
+def on_kraft(broker: Server, image: Callable[[float], Image]) -> Callable[[], str]:
+    """Return a check of both symptoms of a broker on KRaft."""
+    unfetched = Unfetched(broker, lambda: image(ANSWER))
+    return lambda: fenced(broker, image) or unfetched()
 
 
 class ClockBack(StuckServer):

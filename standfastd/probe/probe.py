@@ -4,7 +4,7 @@ Every interval it queries each server (ZooKeeper: srvr; a controller: DescribeQu
 Metadata), and writes and fsyncs a few bytes in its data directories. A server that does not respond
 for 12 s gets SIGKILL (a hung process ignores SIGTERM), unless the cluster cannot spare it; systemd
 restarts it. The probe also kills a broker whose replicas are stuck or that has lost its
-registration, a migrating controller that no longer writes to ZooKeeper, and a KRaft server that is
+registration, a migrating controller that no longer writes to ZooKeeper, and a server that is
 stuck after its clock was set back.
 
 In the background it reads the broker's segments, and has a damaged replica refetched. It also

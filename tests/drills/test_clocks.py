@@ -50,6 +50,9 @@ def test_no_record_and_no_offset_is_lost_and_the_control_loses_records(
             assert gone, "Kafka's own retention deleted nothing: the brokers saw no jump"
             offsets = {group: committed(cluster, group, idle) for group in IDLE_GROUPS}
             assert offsets == dict.fromkeys(IDLE_GROUPS, 7)
+        # Followers may have stopped fetching its partitions, which were idle.
+        send(cluster, tmp_path / "afterwards", control, 600)
+        it.in_sync()
         # The controllers have seen a later time, and by themselves would not elect for 60 days.
         # Writes need that election only if a broker dies too.
         active = it.voters.serve()

@@ -21,6 +21,16 @@ standfastd/probe/clock_back.py:
       text: " and of.fenced"
       becomes: ""
 
+standfastd/probe/unfetched.py:
+  tests: [standfastd/probe/test_unfetched]
+  without:
+    - why: A broker would be killed that could not start again.
+      text: self._quorum()
+      becomes: pass
+    - why: A follower that is only busy would be killed.
+      text: self._behind.items() & before.items()
+      becomes: self._behind.items()
+
 standfastd/probe/unregistered.py:
   tests: [standfastd/probe/test_kraft, standfastd/probe/test_unregistered]
   without:

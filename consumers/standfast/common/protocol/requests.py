@@ -27,6 +27,7 @@ TRANSACTION = b"\1"  # a coordinator's key type
 SET, CONTROLLERS = b"\0", b"\2"  # a config operation; an endpoint type
 METADATA_TOPIC, METADATA_TOPIC_ID = "__cluster_metadata", pack(">qq", 0, 1)
 NO_REPLICA = -1  # the leader keeps no record of a fetch from this id
+ANY_REPLICA = -2  # a follower answers this id too
 FETCH_BYTES = 8 << 20
 
 
@@ -125,6 +126,12 @@ def list_offsets(epochs: Mapping[tuple[str, int], int], first: bool, stable: boo
     """
     topics = _partitions({at: pack(">iq", of, -2 if first else -1) for at, of in epochs.items()})
     return Request(Api.LIST_OFFSETS, 6, TAGS + pack(">ib", NO_REPLICA, stable) + topics + TAGS)
+
+
+def log_ends(partitions: Iterable[tuple[str, int]]) -> Request:
+    """Where the asked broker's replicas end, with the records that are not committed yet."""
+    topics = _partitions(dict.fromkeys(partitions, pack(">iq", -1, -1)))
+    return Request(Api.LIST_OFFSETS, 6, TAGS + pack(">ib", ANY_REPLICA, False) + topics + TAGS)
 
 
 def offsets_for_time(partitions: Iterable[tuple[str, int]], unix_ms: int) -> Request:

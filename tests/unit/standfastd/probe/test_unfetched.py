@@ -1,0 +1,77 @@
+"""Which replicas count as not being fetched."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from standfast.common.servers import questions
+from standfast.common.servers.questions import Metadata, Partition
+from standfastd.probe import probe, unfetched
+from standfastd.probe.checks import by_mode
+from standfastd.probe.clock_back import ClockBack
+from standfastd.probe.unfetched import Unfetched
+from standfastd.quorum.interface import Unknown
+from standfastd.servers.local import Host, Server
+
+BROKER = Server("kafka", "kafka.service", "h:1", (), ("/none",), broker_id=1)
+
+
+@pytest.fixture
+def world(monkeypatch):
+    """Broker 1 follows broker 2, and lacks one record."""
+    world = SimpleNamespace(ends={"h:1": 63, "h:2": 64}, isr=(2, 1), no_quorum=None)
+
+    def log_ends(address, names, _):
+        if address not in world.ends:
+            raise TimeoutError
+        return dict.fromkeys(names, world.ends[address])
+
+    def metadata(_):
+        return Metadata({1: "h:1", 2: "h:2"}, 2), {"idle-0": Partition(2, (2, 1), world.isr)}
+
+    def quorum():
+        if world.no_quorum:
+            raise world.no_quorum
+
+    monkeypatch.setattr(questions, "kafka_answer", lambda *_: b"")
+    monkeypatch.setattr(questions, "parse_metadata", metadata)
+    monkeypatch.setattr(unfetched, "log_ends", log_ends)
+    world.symptom = Unfetched(BROKER, quorum)
+    return world
+
+
+def test_a_replica_is_named_while_it_lacks_records_and_gets_none(world):
+    assert [world.symptom(), world.symptom()] == ["", "does not fetch idle-0"]
+    world.ends = {"h:1": 64, "h:2": 70}
+    assert world.symptom() == ""
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        pytest.param({"ends": {"h:1": 63, "h:2": 63}}, id="idle"),
+        pytest.param({"ends": {"h:1": 63}}, id="the leader is silent"),
+        pytest.param({"ends": {"h:2": 64}}, id="the broker is silent"),
+        pytest.param({"isr": (2,)}, id="out of sync"),
+        pytest.param({"no_quorum": TimeoutError()}, id="no controller"),
+        pytest.param({"no_quorum": Unknown()}, id="no ZooKeeper"),
+    ],
+)
+def test_what_a_restart_would_not_mend_is_no_symptom(world, changes):
+    vars(world).update(changes)
+    assert [world.symptom(), world.symptom()] == ["", ""]
+
+
+@pytest.mark.parametrize(
+    "mode",
+    [{"voters": {"h": "h:9"}}, {"metadata": "kraft", "controllers": ("1001@h:9",)}],
+    ids=["zookeeper", "kraft"],
+)
+def test_a_broker_is_checked_in_each_mode(world, monkeypatch, mode):
+    monkeypatch.setattr("standfastd.quorum.zookeeper.ZooKeeperQuorum.brokers", lambda _: {1, 2})
+    image = SimpleNamespace(brokers={})
+    monkeypatch.setattr("standfastd.kraft.controllers.Controllers.image", lambda *_: image)
+    watch = probe.Watch(BROKER, 1.0, lambda _: None, 12.0, None)
+    checks = by_mode(Host("h", servers={"kafka": BROKER}, **mode), [watch])
+    (symptom,) = [one._symptom for one in checks if isinstance(one, ClockBack)]
+    assert [symptom(), symptom()] == ["", "does not fetch idle-0"]
