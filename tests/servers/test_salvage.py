@@ -11,6 +11,7 @@ from standfast.records import FEED_HEADER, SEQUENCE_HEADER
 from standfastd.__main__ import main
 from standfastd.on_disk import formatted
 from standfastd.on_disk.copies import Data
+from standfastd.probe.unfetched import log_ends
 from standfastd.quorum import kraft as quorum
 from standfastd.salvage import store
 from standfastd.salvage.leader import Leader
@@ -64,6 +65,8 @@ def test_what_an_older_leader_lacks_comes_back_once(tmp_path, monkeypatch, capsy
             send(trader, value)
             end(PATIENCE)
         assert eventually(lambda: Data(intact).high("trades-0") > 1)
+        for broker in cluster.brokers.values():  # the follower too, and past an open transaction
+            assert log_ends(broker, ["trades-0", "none-0"], PATIENCE) == {"trades-0": 8}
 
         for number in (2, 1):  # so that the older one is the last in sync
             servers.stop(f"broker-kafka{number}")
