@@ -110,7 +110,7 @@ under-min-isr:
   by: probe
   do: "`standfastctl status` says which broker is behind, and why"
 hang-kafka:
-  means: a broker hung, or its replicas are stuck, as after a full disk or without a reachable voter; it was killed, unless others are unreachable too. One that stays fenced for 3 s after its clock was set back is always killed
+  means: a broker hung, or its replicas are stuck, as after a full disk or without a reachable voter; it was killed, unless others are unreachable too. After its clock was set back, one that stays fenced for 3 s, or stops fetching a partition, is always killed
   after: 12 s; 1 min for stuck replicas
   by: probe
   do: it restarts by itself; bring back whatever else `standfastctl status` shows as down

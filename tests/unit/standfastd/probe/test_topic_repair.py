@@ -8,7 +8,7 @@ from standfastd.on_disk.stamp import Stamp
 from standfastd.probe import background, checks, topic_repair
 from standfastd.quorum.interface import Seen
 from standfastd.servers.created import Created
-from standfastd.servers.local import Host
+from standfastd.servers.local import Host, Server
 
 RULE = Created(("counts-*",), 3)
 
@@ -38,7 +38,7 @@ def test_one_host_repairs_until_all_is_sound_and_again_for_a_new_topic(monkeypat
 
 
 def test_a_brokers_probe_has_that_thread(tmp_path):
-    server = SimpleNamespace(broker_id=1, named=False, directories=[tmp_path], address="")
+    server = Server("kafka", "kafka.service", "", (), (str(tmp_path),), broker_id=1)
     watch = SimpleNamespace(server=server, ready=lambda: None)
     host = Host("a", voters={"a": "127.0.0.1:1"}, created=RULE)
     assert topic_repair.TopicRepair in map(type, checks.by_mode(host, [watch]))
