@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from standfast.common.formats import few, place_of
 from standfast.common.protocol import requests
-from standfast.common.protocol.answer import parsed
 from standfast.common.servers import questions
+from standfastd.offsite.brokers import answered
 from standfastd.salvage.leader import OFFSETS
 
 if TYPE_CHECKING:
@@ -56,9 +56,4 @@ class Unfetched:
 def log_ends(address: str, partitions: Iterable[str], seconds: float) -> dict[str, int]:
     """Return the log end offsets of a broker's replicas of these partitions. Raises OSError."""
     answer = questions.kafka_answer(address, requests.log_ends(map(place_of, partitions)), seconds)
-    return {
-        f"{topic['name']}-{one['partition']}": one["offset"]
-        for topic in parsed(answer, OFFSETS)["topics"]
-        for one in topic["partitions"]
-        if not one["error"]
-    }
+    return {name: of["offset"] for name, of in answered({0: [answer]}, OFFSETS).items()}
