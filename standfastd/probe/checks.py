@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from standfast.clients import identity
 from standfastd.kraft.controllers import Controllers
 from standfastd.probe.certificates import Certificates
-from standfastd.probe.clock_back import ClockBack, leaderless, on_kraft
+from standfastd.probe.clock_back import ClockBack, in_migration, leaderless, on_kraft
 from standfastd.probe.committed import Committed
 from standfastd.probe.dual_write import SESSION, DualWrite
 from standfastd.probe.leadership import Leadership
@@ -54,14 +54,14 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
         if beside := host.servers.get("zookeeper"):
             found.append(DualWrite(one.server, beside, one.ready, client().quorum))
     if host.metadata == "zookeeper":
+        ensemble = partial(ZooKeeperQuorum, old, SESSION)
         for one in brokers:
-            found.append(Fetching(one.server, one.ready))
-            if not host.controllers:  # in a migration the broker may run in KRaft mode already
-                ensemble = partial(ZooKeeperQuorum, old, SESSION)
-                found += [
-                    InZooKeeper(one.server, one.ready, ensemble()),
-                    ClockBack(one.server, one.ready, Unfetched(one.server, ensemble().brokers)),
-                ]
+            if host.controllers:  # in a migration the broker may run in KRaft mode already
+                symptom = in_migration(one.server, client().image, ensemble().brokers)
+            else:
+                symptom = Unfetched(one.server, ensemble().brokers)
+                found.append(InZooKeeper(one.server, one.ready, ensemble()))
+            found += [Fetching(one.server, one.ready), ClockBack(one.server, one.ready, symptom)]
         return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     for one in brokers:
         found += [

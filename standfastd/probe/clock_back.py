@@ -62,6 +62,18 @@ def on_kraft(broker: Server, image: Callable[[float], Image]) -> Callable[[], st
     return lambda: fenced(broker, image) or unfetched()
 
 
+def in_migration(
+    broker: Server, image: Callable[[float], Image], zookeeper: Callable[[], object]
+) -> Callable[[], str]:
+    """As `on_kraft`, for a broker that may also need ZooKeeper to start again."""
+
+    def of_both(seconds: float) -> Image:
+        zookeeper()
+        return image(seconds)
+
+    return on_kraft(broker, of_both)
+
+
 class ClockBack(StuckServer):
     """`symptom` says what is wrong just now, or "". A step of the clock is noted in `folder`, for
     the next probe.

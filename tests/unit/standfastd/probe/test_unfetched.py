@@ -1,6 +1,7 @@
 """Which replicas count as not being fetched."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,6 +15,9 @@ from standfastd.quorum.interface import Unknown
 from standfastd.servers.local import Host, Server
 
 BROKER = Server("kafka", "kafka.service", "h:1", (), ("/none",), broker_id=1)
+VOTERS, CONTROLLERS = {"voters": {"h": "h:9"}}, {"controllers": ("1001@h:9",)}
+ZOOKEEPER = "standfastd.quorum.zookeeper.ZooKeeperQuorum.brokers"
+KRAFT = "standfastd.kraft.controllers.Controllers.image"
 
 
 @pytest.fixture
@@ -63,15 +67,24 @@ def test_what_a_restart_would_not_mend_is_no_symptom(world, changes):
 
 
 @pytest.mark.parametrize(
-    "mode",
-    [{"voters": {"h": "h:9"}}, {"metadata": "kraft", "controllers": ("1001@h:9",)}],
-    ids=["zookeeper", "kraft"],
+    ("mode", "needed"),
+    [
+        pytest.param(VOTERS, [ZOOKEEPER], id="zookeeper"),
+        pytest.param({"metadata": "kraft", **CONTROLLERS}, [KRAFT], id="kraft"),
+        pytest.param({**VOTERS, **CONTROLLERS}, [ZOOKEEPER, KRAFT], id="migration"),
+    ],
 )
-def test_a_broker_is_checked_in_each_mode(world, monkeypatch, mode):
-    monkeypatch.setattr("standfastd.quorum.zookeeper.ZooKeeperQuorum.brokers", lambda _: {1, 2})
-    image = SimpleNamespace(brokers={})
-    monkeypatch.setattr("standfastd.kraft.controllers.Controllers.image", lambda *_: image)
+def test_a_broker_is_checked_in_each_mode_while_it_could_start_again(
+    world, monkeypatch, mode, needed
+):
+    quorums = {name: Mock(return_value=SimpleNamespace(brokers={})) for name in needed}
+    for name, quorum in quorums.items():
+        monkeypatch.setattr(name, quorum)
     watch = probe.Watch(BROKER, 1.0, lambda _: None, 12.0, None)
     checks = by_mode(Host("h", servers={"kafka": BROKER}, **mode), [watch])
     (symptom,) = [one._symptom for one in checks if isinstance(one, ClockBack)]
     assert [symptom(), symptom()] == ["", "does not fetch idle-0"]
+    for quorum in quorums.values():
+        quorum.side_effect = Unknown
+        assert symptom() == ""
+        quorum.side_effect = None
