@@ -10,6 +10,7 @@ from pathlib import Path
 from drills.ground import Entry, Ground
 from standfastctl import connect
 from standfastctl.cluster.files.layout import LOCK
+from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.cluster.reassignment.throttle import limited_brokers, limited_topics
@@ -20,6 +21,7 @@ from standfastctl.demo.fab import Done
 from standfastctl.demo.hosts import Unit
 from standfastctl.demo.outside import outside
 from standfastctl.demo.result import Result
+from standfastctl.demo.seen import Seen
 from standfastctl.demo.stream import Stream
 from standfastctl.lab.machine import Lab
 from standfastctl.queries import ask
@@ -81,6 +83,12 @@ def flowing(cluster: Cluster, name: str, rate: float, **more) -> Iterator[Stream
         result = stream.result()
         assert result.problems() == []
         assert result.acknowledged > 10 * rate
+
+
+def follow(stream: Stream, inventory: Path) -> None:
+    """The operator has changed the inventory: the stream is judged by the new one."""
+    stream.cluster = load(inventory)
+    stream.seen = Seen(stream.cluster, stream.folder / "clients.log")
 
 
 def staged(inventory: Path) -> None:

@@ -21,11 +21,10 @@ from standfastctl.demo.deploys import deploy
 from standfastctl.demo.fab import roll
 from standfastctl.demo.outside import outside
 from standfastctl.demo.power import boot
-from standfastctl.demo.seen import Seen
 from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.common import LONGEST, MUCH, flowing, staged
+from tests.drills.common import LONGEST, MUCH, flowing, follow, staged
 from tests.drills.migrations import destroy, lean_tree, on_kafka4, run, without_backups
 from tests.drills.programs import Programs, kafka_4
 from tests.drills.releases import checkout, deploy_with
@@ -46,13 +45,8 @@ class Life:
     def cluster(self):
         return self.stream.cluster
 
-    def edited(self, inventory):
-        """The operator has changed the inventory: the stream is judged by the new one."""
-        self.stream.cluster = load(inventory)
-        self.stream.seen = Seen(self.cluster, self.stream.folder / "clients.log")
-
     def changed(self, **changes):
-        self.edited(inventory_with(self.cluster, self.cluster.path.parent, **changes))
+        follow(self.stream, inventory_with(self.cluster, self.cluster.path.parent, **changes))
 
     def run(self, *words):
         return run(self.cluster.path, *words)
@@ -89,7 +83,7 @@ class Life:
         """Kafka 3.9 has no pre-vote. So while the quorum is mixed, a controller that starts slowly
         causes elections.
         """
-        self.edited(on_kafka4(self.cluster.path))
+        follow(self.stream, on_kafka4(self.cluster.path))
         staged(self.cluster.path)
         self.rolled_or_resumed()
         self.changed(controller__metadata_version="4.4")

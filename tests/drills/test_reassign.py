@@ -11,7 +11,6 @@ import pytest
 import yaml
 
 from standfastctl import connect
-from standfastctl.cluster.inventory.load import load
 from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.observed import snapshot
 from standfastctl.demo import deploys
@@ -20,7 +19,7 @@ from standfastctl.demo.stream import Stream
 from standfastctl.demo.wait import LONG, wait_until
 from standfastctl.queries import ask
 from standfastd.servers import reassignments
-from tests.drills.common import no_limit_is_left, replicas, went_well
+from tests.drills.common import follow, no_limit_is_left, replicas, went_well
 from tests.drills.own_topic import fill
 from tests.lab.common import Figure
 
@@ -95,7 +94,7 @@ def test_a_fourth_broker_joins_and_goes(
         no_limit_is_left(cluster)
         stream.flows()
         assert stream.stop(), "the feed did not have everything acknowledged"
-        stream.cluster = load(three)  # the SQLite file of the host that has left ends there
+        follow(stream, three)  # the SQLite file of the host that has left ends there
         result = stream.result()
         assert result.problems() == []
         for fault in stream.faults:

@@ -7,7 +7,14 @@ from drills.ground import Ground
 from standfastctl.cluster.inventory.load import load
 from standfastctl.demo.fab import fab
 from standfastctl.demo.stream import Stream
-from tests.drills.common import no_limit_is_left, nothing_is_lost, replicas, staged, went_well
+from tests.drills.common import (
+    follow,
+    no_limit_is_left,
+    nothing_is_lost,
+    replicas,
+    staged,
+    went_well,
+)
 from tests.lab.common import until
 from tests.lab.states import anew
 
@@ -49,7 +56,7 @@ def test_two_dead_brokers_are_removed(inventory, lab, tmp_path):
             for words in (["deploy", "--yes"], ["roll"], ["refill"]):
                 went_well(fab(inventory, *words, *options))
         went_well(fab(inventory, "verify"))
-        stream.cluster = load(inventory)
+        follow(stream, inventory)
         until(stream.cluster, "full")
         no_limit_is_left(stream.cluster)
         nothing_is_lost(ground)

@@ -14,7 +14,14 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.demo.fab import Running, fab
 from standfastctl.demo.wait import wait_until
 from standfastctl.lab.machine import Lab
-from tests.drills.common import LONGEST, no_limit_is_left, replaced, wait_for_the_lock, went_well
+from tests.drills.common import (
+    LONGEST,
+    follow,
+    no_limit_is_left,
+    replaced,
+    wait_for_the_lock,
+    went_well,
+)
 from tests.lab.common import Figure, inventory_with
 
 pytestmark = pytest.mark.lab("deployed", zookeeper="long")
@@ -55,11 +62,10 @@ def test_a_host_is_replaced_while_another_is_off(whole, cluster, lab):
     whole.boot([off])
 
 
-@pytest.mark.lab("deployed", kraft="long")
+@pytest.mark.lab("deployed", kraft="long", spoils=True)
 def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     whole: Ground, cluster: Cluster, lab: Lab, tmp_path: Path, figure: Figure
 ) -> None:
-    """And another one at the old address takes its place: the lab is as it was."""
     name, fenced = list(cluster.hosts)[-1], tmp_path / "fenced"
     address = str(lab.plan.machine(name).address + 20)
     own = {"address": address, "fence": ["touch", str(fenced)]}
@@ -69,7 +75,8 @@ def test_a_machine_at_a_new_address_takes_the_place_of_one_that_is_fenced(
     assert fenced.exists()
     assert "has a new address" in done.text
     figure("a machine at a new address replaces another", done.seconds)
-    went_well(fab(cluster.path, *replaced(whole, lab, name), seconds=LONGEST))
+    follow(whole.stream, moved)
+    whole.cluster, whole.lab = whole.stream.cluster, Lab.load(moved)
 
 
 def test_the_command_is_killed_and_the_new_machine_loses_power(
