@@ -8,6 +8,8 @@ from standfastctl.cluster.model import Cluster
 from standfastctl.cluster.system.shell import sh
 from standfastctl.tasks.recovery import ensemble
 
+SERVING = 180.0  # seconds: voters that are short of CPU start slowly, and elect several times
+
 
 def stop(cluster: Cluster) -> None:
     """Stop the voters, end a last stand, and give a new machine's voter its units."""
@@ -28,4 +30,4 @@ def start(cluster: Cluster) -> None:
     tasks.all_of(tasks.run_on(cluster, names, f"systemctl start --no-block {cluster.quorum.unit}"))
     numbers = [voter.voter_id for voter in cluster.voters.values()]
     for name in names:
-        ensemble.serves(cluster, name, numbers)
+        ensemble.serves(cluster, name, numbers, SERVING)

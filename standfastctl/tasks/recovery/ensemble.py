@@ -110,7 +110,7 @@ def narrow(cluster: Cluster, host: str, record: Narrowed) -> None:
     step(cluster, host, "narrow", "--record", json.dumps(asdict(record)))
 
 
-def serves(cluster: Cluster, host: str, voters: Iterable[int]) -> None:
+def serves(cluster: Cluster, host: str, voters: Iterable[int], seconds: float = SERVING) -> None:
     """Wait until a machine's voter serves with exactly these voters. Raises OSError."""
     mode, wanted = MODES[cluster.metadata], frozenset(voters)
     every = mode.addresses(cluster)
@@ -123,7 +123,7 @@ def serves(cluster: Cluster, host: str, voters: Iterable[int]) -> None:
         return "" if members == wanted else f"it is serving with {sorted(members) or 'no voters'}"
 
     what = f"{cluster.quorum.title} on {host} to serve with the voters {sorted(wanted)}"
-    waiting.until(there, SERVING, what)
+    waiting.until(there, seconds, what)
 
 
 def serving(cluster: Cluster) -> list[str]:

@@ -17,12 +17,14 @@ import pytest
 
 from standfastctl.cluster.files.layout import DATA, METADATA
 from standfastctl.tasks import waiting
-from standfastctl.tasks.backup import archive, kraft, restore, restore_checks
+from standfastctl.tasks.backup import archive, kraft, restore, restore_checks, voters
 from standfastctl.tasks.recovery import ensemble
+from standfastctl.tasks.recovery.modes import MODES
 from standfastd.__main__ import main as standfast
 from standfastd.kraft import records
 from standfastd.on_disk import copies, formatted, metadata_log, seed
 from standfastd.on_disk.metadata_log import FOLDER
+from tests.unit.clock_base import Clock
 from tests.unit.inventory_base import KRAFT, loaded
 from tests.unit.records_base import ID, VERSION, config, log, partition, topic
 
@@ -106,6 +108,17 @@ def test_all_controllers_get_one_snapshot_that_their_gates_accept(cluster, machi
         assert formatted.read(data)[:2] == (CLUSTER, 1000 + voter.voter_id)
         state = metadata_log.of_voter(data)
         assert (state.fault, state.epoch > 2**30, state.end > 10**12) == ("", True, True)
+
+
+def test_controllers_may_take_two_minutes_to_elect(cluster, fake, monkeypatch):
+    clock, numbers = Clock(), frozenset(of.voter_id for of in cluster.voters.values())
+    elected = clock.now + 120
+    slow = MODES["kraft"]._replace(members=lambda *_: numbers if clock.now > elected else ())
+    monkeypatch.setitem(MODES, "kraft", slow)
+    monkeypatch.setattr("standfast.supervision.time", clock)
+    fake.on("^systemctl start", "")
+    voters.start(cluster)
+    assert clock.now > elected
 
 
 def test_an_interrupted_restore_starts_nothing_and_is_run_again(cluster, machines, fake):
