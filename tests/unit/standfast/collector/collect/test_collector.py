@@ -483,6 +483,7 @@ def test_three_starts_without_progress_keep_the_next_one_away(
     waited: list[float] = []
     monkeypatch.setattr(Stop, "wait", lambda self, seconds, *_: waited.append(seconds))
     monkeypatch.setattr(Stop, "install", lambda self: self)
+    monkeypatch.setattr(command.strangers, "watch", lambda *_: None)
 
     def crash(self: object) -> None:
         raise Failure("here", "crashed")
@@ -581,6 +582,7 @@ def test_one_that_the_brokers_refuse_is_told_with_their_reason(
 def test_a_collector_that_starts_asks_a_dead_host_last(tmp_path, made, monkeypatch):
     asked = []
     monkeypatch.setattr(Stop, "install", lambda self: self)
+    monkeypatch.setattr(command.strangers, "watch", lambda *_: None)
     monkeypatch.setattr(command, "load", lambda _: replace(made.config, bootstrap=["a:1", "b:1"]))
     monkeypatch.setattr(command.dead_hosts, "read", lambda: {"a:1"})
     monkeypatch.setattr(collector.Collector, "run", lambda it: asked.extend(it.config.bootstrap))
