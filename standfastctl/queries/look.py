@@ -44,6 +44,7 @@ OLDER = "/var/lib/kafka/data/standfast-older"
 SEGMENTS = "/var/lib/standfast/segments.json"
 RESERVE = ".standfast-reserve"
 GROWTH = "/run/standfast/probe/growth.json"
+UNFETCHED = "/run/standfast/probe/metrics/unfetched.prom"
 LOSSES = (
     "/var/lib/kafka/salvage/*/alarm*",
     "/var/lib/kafka/truncations.log",
@@ -333,6 +334,11 @@ def segments() -> dict[str, Any]:
     return {"damaged_segments": damaged, "segments_wait": waits}
 
 
+def unfetched() -> list[str]:
+    """The in-sync replicas that the probe finds its broker not fetching."""
+    return re.findall(r'replica="([^"]+)"', text(UNFETCHED))
+
+
 def identities() -> dict[str, dict[str, str]]:
     """The certificates in each identity's files; never a key."""
     found: dict[str, dict[str, str]] = {}
@@ -446,6 +452,7 @@ def look(asked: Mapping[str, Any]) -> dict[str, Any]:
         "older": text(OLDER),
         **segments(),
         "growth": record(GROWTH),
+        "unfetched": unfetched(),
         "identities": identities(),
         "membership": text(MEMBERSHIP),
         "firewall": firewall(asked["firewall"]) if asked.get("firewall") else None,

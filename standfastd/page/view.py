@@ -87,6 +87,8 @@ class View:
 
     def state(self) -> str:
         """Return one of STATES. The best view counts: a machine that is cut off sees too little."""
+        if self.most("broker_unfetched"):
+            return "down"
         rung = min((int(one.value) for one in self.all("cluster_state")), default=len(STATES) - 1)
         rows = [*self.consumers().values(), *map(self._disk, self.config.brokers)]
         ill = any(cell.tone == "bad" for row in rows for cell in row) or self._producers_at_fault()

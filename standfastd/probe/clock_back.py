@@ -17,7 +17,7 @@ from standfast.errors import UserError
 from standfastd.on_disk.layout import RUN
 from standfastd.probe import process
 from standfastd.probe.stuck_server import StuckServer
-from standfastd.probe.unfetched import Unfetched
+from standfastd.probe.unfetched import Unfetched, report
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -85,6 +85,7 @@ class ClockBack(StuckServer):
     ) -> None:  # fmt: skip
         super().__init__(f"the clock of {server.unit}", server, ready, end)
         self._symptom, self._path = symptom, folder / f"clock-{server.kind}.toml"
+        self._is_broker = server.kind == "kafka"
         self._latest = self._noted = Latest()
         with suppress(UserError):
             self._latest = self._noted = textfile.read(self._path, Latest)
@@ -92,7 +93,11 @@ class ClockBack(StuckServer):
 
     def _stuck(self, main: Process | None, now: float) -> str:
         since, self._since = self._since, None
-        if main is None or (behind := self._behind(main)) < BEHIND or not (what := self._symptom()):
+        if main is None or (behind := self._behind(main)) < BEHIND:
+            if self._is_broker:
+                report(())
+            return ""
+        if not (what := self._symptom()):
             return ""
         self._since = now if since is None else since
         if time.monotonic() - self._since < PATIENCE:

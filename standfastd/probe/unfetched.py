@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from standfast.common.formats import few, place_of
+from standfast.common.metrics.text import publish, sample
 from standfast.common.protocol import requests
 from standfast.common.servers import questions
 from standfastd.offsite.brokers import answered
@@ -36,7 +37,10 @@ class Unfetched:
         before, self._behind = self._behind, {}
         with suppress(OSError):
             self._behind = self._lagging()
-            if still := sorted(name for name, _ in self._behind.items() & before.items()):
+        still = sorted(name for name, _ in self._behind.items() & before.items())
+        report(still)
+        with suppress(OSError):
+            if still:
                 self._quorum()
                 return f"does not fetch {few(still)}"
         return ""
@@ -51,6 +55,11 @@ class Unfetched:
         ends = questions.each(lambda at, seconds: log_ends(at, leaders, seconds), others, ANSWER)
         own = log_ends(address, leaders, ANSWER)
         return {n: end for n, end in own.items() if end < ends.get(leaders[n], {}).get(n, 0)}
+
+
+def report(replicas: Iterable[str]) -> None:
+    """Tell `status` and the status page, which would otherwise go by the ISR."""
+    publish("unfetched", (sample("broker_unfetched", 1, replica=name) for name in replicas))
 
 
 def log_ends(address: str, partitions: Iterable[str], seconds: float) -> dict[str, int]:

@@ -406,6 +406,7 @@ class MachineSeen:
     damaged_segments: tuple[str, ...] = ()  # each with its damage, as the probe found it
     segments_wait: str = ""  # why their repair waits; without any, why the check fails
     older: str = ""  # why its start gate keeps the broker's disk from leading
+    unfetched: tuple[str, ...] = ()  # in-sync replicas that its broker no longer fetches
     growth: GrowthSeen | None = None  # None where no probe measures it
 
     def set_of(self, service: str) -> SetSeen:

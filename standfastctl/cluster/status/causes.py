@@ -115,6 +115,10 @@ def partitions(cluster: Cluster, seen: Snapshot, writes: Writes, explain: Explai
                 "rescue, which only shows the replicas",
             )
         )
+    if writes.stuck:
+        what = f"kafka on {listed(sorted(writes.stuck))} stopped fetching when its clock went back"
+        do = "standfastctl status --watch: its probe restarts it as soon as the voters serve"
+        found.append(Cause(what, do))
     late: dict[str, list[str]] = {}
     for name, host in cluster.hosts.items():
         there = health.behind(seen.topics, host.broker_id) if host.broker_id in writes.live else {}

@@ -12,9 +12,10 @@ from standfastctl.cluster.words import Places, listed, places
 class Writes:
     """Which partitions take writes, and on which brokers.
 
-    `known` says whether a broker reported the partitions, and `all` counts them. Three kinds take
-    no write now: `leaderless`, `silent` (their leader does not answer) and `short` (too few in-sync
-    replicas). The partitions in `never` have fewer replicas than their min ISR.
+    `known` says whether a broker reported the partitions, and `all` counts them. Four kinds take
+    no write now: `leaderless`, `silent` (their leader does not answer), `short` (too few in-sync
+    replicas) and `unfetched` (by an in-sync follower, on the hosts in `stuck`). The partitions in
+    `never` have fewer replicas than their min ISR.
 
     `lowered` lists the topics whose min ISR is too low, and `single` their partitions with one live
     replica. `live` has the ids of the live brokers. `alone` names the host of the only live broker,
@@ -32,6 +33,14 @@ class Writes:
         self.leaderless: Places = {}
         self.silent: Places = {}
         self.short: Places = {}
+        self.unfetched: Places = {}
+        self.stuck: set[str] = set()
+        self._reported = {
+            (of.broker_id, replica): name
+            for name, of in cluster.hosts.items()
+            if name in seen.machines
+            for replica in seen.machines[name].unfetched
+        }
         self.never: Places = {}
         self.lowered: list[str] = []
         self.single: Places = {}
@@ -59,6 +68,9 @@ class Writes:
                 self.never.setdefault(topic.name, []).append(number)
             elif len(p.isr) < least:
                 self.short.setdefault(topic.name, []).append(number)
+            elif stuck := self._reported.keys() & {(n, f"{topic.name}-{number}") for n in p.isr}:
+                self.unfetched.setdefault(topic.name, []).append(number)
+                self.stuck.update(self._reported[replica] for replica in stuck)
 
     @property
     def stand(self) -> str:
@@ -75,6 +87,7 @@ class Writes:
             "without a leader": self.leaderless,
             "led by an unreachable broker": self.silent,
             "under min ISR": self.short,
+            "waiting for a stuck follower": self.unfetched,
         }
         found = {why: there for why, there in kinds.items() if there}
         if not found:

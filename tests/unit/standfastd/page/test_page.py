@@ -65,6 +65,11 @@ def test_what_any_hosts_audit_has_found_counts() -> None:
     assert found["collector"][0].tone == "unknown"
 
 
+def test_a_replica_that_is_not_fetched_stops_writes() -> None:
+    stuck = sample("broker_unfetched", 1, host="kafka2", replica="trades-0")
+    assert viewed(stuck).state() == "down"
+
+
 def test_a_paused_consumer_is_shown_with_its_resume_and_is_no_fault() -> None:
     answers, healthy = captured.answers("healthy"), sight("healthy")
     answers["groups"]["archive"]["waiting"] = healthy.at - 3600

@@ -1,5 +1,6 @@
 """Which replicas count as not being fetched."""
 
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -7,12 +8,16 @@ import pytest
 
 from standfast.common.servers import questions
 from standfast.common.servers.questions import Metadata, Partition
+from standfastctl.cluster.observed.snapshot import snapshot
+from standfastctl.queries import look
+from standfastd.on_disk.layout import RUN
 from standfastd.probe import probe, unfetched
 from standfastd.probe.checks import by_mode
 from standfastd.probe.clock_back import ClockBack
 from standfastd.probe.unfetched import Unfetched
 from standfastd.quorum.interface import Unknown
 from standfastd.servers.local import Host, Server
+from tests.unit import snapshots_base as captured
 
 BROKER = Server("kafka", "kafka.service", "h:1", (), ("/none",), broker_id=1)
 VOTERS, CONTROLLERS = {"voters": {"h": "h:9"}}, {"controllers": ("1001@h:9",)}
@@ -31,7 +36,7 @@ def world(monkeypatch):
         return dict.fromkeys(names, world.ends[address])
 
     def metadata(_):
-        return Metadata({1: "h:1", 2: "h:2"}, 2), {"idle-0": Partition(2, (2, 1), world.isr)}
+        return Metadata({1: "h:1", 2: "h:2"}, 2), {"trades-0": Partition(2, (2, 1), world.isr)}
 
     def quorum():
         if world.no_quorum:
@@ -45,7 +50,7 @@ def world(monkeypatch):
 
 
 def test_a_replica_is_named_while_it_lacks_records_and_gets_none(world):
-    assert [world.symptom(), world.symptom()] == ["", "does not fetch idle-0"]
+    assert [world.symptom(), world.symptom()] == ["", "does not fetch trades-0"]
     world.ends = {"h:1": 64, "h:2": 70}
     assert world.symptom() == ""
 
@@ -83,8 +88,32 @@ def test_a_broker_is_checked_in_each_mode_while_it_could_start_again(
     watch = probe.Watch(BROKER, 1.0, lambda _: None, 12.0, None)
     checks = by_mode(Host("h", servers={"kafka": BROKER}, **mode), [watch])
     (symptom,) = [one._symptom for one in checks if isinstance(one, ClockBack)]
-    assert [symptom(), symptom()] == ["", "does not fetch idle-0"]
+    assert [symptom(), symptom()] == ["", "does not fetch trades-0"]
     for quorum in quorums.values():
         quorum.side_effect = Unknown
         assert symptom() == ""
         quorum.side_effect = None
+
+
+@pytest.mark.parametrize("end", ["it fetches", "it is killed", "it leaves the ISR"])
+def test_status_says_that_writes_fail_until_that_is_over(world, monkeypatch, tmp_path, end):
+    def verdict():
+        answers["machines"]["kafka1"]["unfetched"] = look.unfetched()
+        return captured.judged(snapshot(answers))
+
+    answers = captured.answers("healthy")
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
+    within = Path(look.UNFETCHED).relative_to(RUN / "probe")
+    monkeypatch.setattr(look, "UNFETCHED", tmp_path / within)
+    world.no_quorum = Unknown()  # so nobody restarts it
+    assert [world.symptom(), verdict().state, world.symptom()] == ["", "full", ""]
+    assert verdict().line.startswith("down: writes fail on trades")
+    assert "kafka on kafka1 stopped fetching" in verdict().line
+    if end == "it fetches":
+        world.ends["h:1"] += 1
+        world.symptom()
+    elif end == "it is killed":
+        ClockBack(BROKER, lambda: None, world.symptom, folder=tmp_path).turn(0)
+    else:
+        answers["topics"]["topics"]["trades"]["partitions"][0] = [2, [1, 2, 3], [2, 3]]
+    assert verdict().state != "down"
