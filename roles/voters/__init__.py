@@ -9,7 +9,7 @@ import roles
 from roles.sets.facts import read
 from roles.sets.operations import activate
 from standfastctl.cluster.files.layout import PROBE
-from standfastctl.cluster.model import Quorum
+from standfastctl.cluster.model import VOTERS_START, Quorum
 from standfastctl.cluster.recovery.under_way import narrowed
 from standfastctl.connect import cluster
 
@@ -22,7 +22,7 @@ def is_narrowed() -> bool:
 @deploy("Start the voters")
 def start(quorum: Quorum | None = None) -> None:
     quorum = quorum or cluster().quorum
-    wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline 180"
+    wait = f"{roles.program()} wait {PROBE} {quorum.service} --deadline {VOTERS_START}"
     activate(
         name=f"Start {quorum.title}, and wait until it is serving",
         sets=[roles.rendered()[quorum.service]],

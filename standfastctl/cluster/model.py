@@ -605,6 +605,9 @@ class Migrating:
         return Phase.CONTROLLERS + self.back <= self.phase <= Phase.BROKERS
 
 
+VOTERS_START = 180  # seconds: voters that start together on busy CPUs elect several times
+
+
 @dataclass(frozen=True)
 class Quorum:
     """The voters that hold Kafka's metadata. `service` names their set, user and identity, and

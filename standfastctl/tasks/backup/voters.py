@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from standfastctl import connect, tasks
 from standfastctl.cluster.files.layout import SETS, UNITS
-from standfastctl.cluster.model import Cluster
+from standfastctl.cluster.model import VOTERS_START, Cluster
 from standfastctl.cluster.system.shell import sh
 from standfastctl.tasks.recovery import ensemble
-
-SERVING = 180.0  # seconds: voters that are short of CPU start slowly, and elect several times
 
 
 def stop(cluster: Cluster) -> None:
@@ -30,4 +28,4 @@ def start(cluster: Cluster) -> None:
     tasks.all_of(tasks.run_on(cluster, names, f"systemctl start --no-block {cluster.quorum.unit}"))
     numbers = [voter.voter_id for voter in cluster.voters.values()]
     for name in names:
-        ensemble.serves(cluster, name, numbers, SERVING)
+        ensemble.serves(cluster, name, numbers, VOTERS_START)
