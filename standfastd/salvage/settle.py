@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from standfast import textfile
 from standfast.common.formats import few, topic_of
 from standfast.ranges import Ranges
+from standfast.records import COPY_TOPICS
 from standfastd.on_disk.segments import Damaged
 from standfastd.salvage import resend, store
 from standfastd.salvage.leader import Leader, Moved
@@ -62,14 +63,17 @@ def settle(kept: store.Kept, log: Log, send: Collection[str], dry: bool) -> list
 
 
 def _is_void(kept: store.Kept, tail: store.Tail, log: Log) -> bool:
-    """Whether a tail is of canaries, or of a topic that was deleted since. A quorum that went back
-    in time forgets topics too, so acknowledged records count in any case.
+    """Whether a tail is of canaries, of rows that a collector asks its peer for again, or of a
+    topic that was deleted since. A quorum that went back in time forgets topics too, so
+    acknowledged records of those count.
     """
+    if topic_of(tail.partition) == log.canary or tail.partition.startswith(COPY_TOPICS):
+        return True
     topic_id = log.data.topic_id(tail.partition)
     is_deleted = (
         tail.topic_id not in ("", topic_id) if topic_id else tail.partition not in log.leaders
     )
-    return topic_of(tail.partition) == log.canary or (is_deleted and not kept.waits)
+    return is_deleted and not kept.waits
 
 
 def _settle_tail(

@@ -181,6 +181,15 @@ def test_what_a_power_cut_ordinarily_leaves_needs_no_operator(it, case):
     assert (store.open_folders(it.folder / "kafka2/salvage"), payloads(it.log)) == ([], before)
 
 
+def test_rows_on_their_way_between_collectors_need_no_operator(it):
+    data, name = it.folder / "kafka2/data", "standfast.copy.collector-0"
+    write(data / name, 1, 3, b"b")
+    write(it.log.with_name(name), 0, 3, b"a")
+    store.keep(data, [store.Tail(name, 1, 2, 0, 9, 1)], False)
+    it.leaders[name] = "a:1"
+    assert (it.probe(), store.open_folders(data.with_name("salvage"))) == ([], [])
+
+
 @pytest.mark.parametrize("case", ["compacted", "created again", "dismissed"])
 def test_a_feeds_records_wait_for_an_operator_where_they_could_do_harm(it, case):
     topic_id = "a" if case == "created again" else ""
