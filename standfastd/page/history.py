@@ -15,13 +15,17 @@ from urllib.parse import urlencode
 from standfast.common.metrics.text import Sample
 from standfastd.page.sight import STATES, Config, Series, Sight, subject
 from standfastd.probe.cluster_alarms import LATE
+from standfastd.probe.cluster_figures import DOWN
 from standfastd.timeline.events import Event, event
 
 PATIENCE = 10.0  # seconds for one answer
 SCRAPE = 15  # seconds
 POINTS, FINE = 240, 5760  # points of a plot; points for finding events (a day's scrapes)
 NOW = '{__name__=~"standfast_.+|ALERTS", __name__!="standfast_event_timestamp_seconds"}'
-RUNG = "min(standfast_cluster_state and on (host) time() - standfast_probe_timestamp_seconds < 60)"
+FRESH = "and on (host) time() - standfast_probe_timestamp_seconds < 60"
+RUNG = (  # as View.state
+    f"({DOWN} * group(standfast_broker_unfetched {FRESH}) or min(standfast_cluster_state {FRESH}))"
+)
 UNSTORED = (
     f"standfast_consumer_lag_seconds > {LATE} or standfast_collector_sink_up == 0"
     " or standfast_collector_stuck_partitions > 0 or standfast_collector_file_complete == 0"

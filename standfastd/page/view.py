@@ -86,7 +86,9 @@ class View:
         return max((one.value for one in self.all(name, **labels)), default=None)
 
     def state(self) -> str:
-        """Return one of STATES. The best view counts: a machine that is cut off sees too little."""
+        """Return one of STATES. The best view counts: a machine that is cut off sees too little.
+        But only its own machine sees that a follower is stuck.
+        """
         if self.most("broker_unfetched"):
             return "down"
         rung = min((int(one.value) for one in self.all("cluster_state")), default=len(STATES) - 1)

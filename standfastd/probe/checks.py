@@ -8,7 +8,13 @@ from typing import TYPE_CHECKING
 from standfast.clients import identity
 from standfastd.kraft.controllers import Controllers
 from standfastd.probe.certificates import Certificates
-from standfastd.probe.clock_back import ClockBack, in_migration, leaderless, on_kraft
+from standfastd.probe.clock_back import (
+    BrokerClockBack,
+    ClockBack,
+    in_migration,
+    leaderless,
+    on_kraft,
+)
 from standfastd.probe.committed import Committed
 from standfastd.probe.dual_write import SESSION, DualWrite
 from standfastd.probe.leadership import Leadership
@@ -19,7 +25,6 @@ from standfastd.probe.segment_repair import SegmentRepair
 from standfastd.probe.stamps import Stamps
 from standfastd.probe.stuck_copies import Fetching
 from standfastd.probe.topic_repair import TopicRepair
-from standfastd.probe.unfetched import Unfetched
 from standfastd.probe.unregistered import InZooKeeper, OnKRaft, admitted
 from standfastd.quorum.connect import connect, of_both
 from standfastd.quorum.zookeeper import ZooKeeperQuorum
@@ -57,17 +62,22 @@ def by_mode(host: Host, watches: Sequence[Watched]) -> list[Turns]:
         ensemble = partial(ZooKeeperQuorum, old, SESSION)
         for one in brokers:
             if host.controllers:  # in a migration the broker may run in KRaft mode already
-                symptom = in_migration(one.server, client().image, ensemble().brokers)
+                found.append(in_migration(one, client().image, ensemble().brokers))
             else:
-                symptom = Unfetched(one.server, ensemble().brokers)
+                found.append(BrokerClockBack(one, ensemble().brokers))
                 found.append(InZooKeeper(one.server, one.ready, ensemble()))
-            found += [Fetching(one.server, one.ready), ClockBack(one.server, one.ready, symptom)]
+            found.append(Fetching(one.server, one.ready))
         return [*found, Certificates(host.servers.get("kafka"))] if identity() else found
     for one in brokers:
         found += [
-            ClockBack(one.server, one.ready, on_kraft(one.server, client().image)),
+            on_kraft(one, client().image),
             OnKRaft(one.server, one.running, client().image),
             Fetching(one.server, one.ready, admitted=partial(admitted, one.server, client().image)),
         ]
     unchanging = [one for one in host.servers.values() if one.kind != "zookeeper"]
     return [*found, Certificates(None, unchanging=unchanging)] if identity() else found
+
+
+def is_stuck(checks: Sequence[Turns]) -> bool:
+    """Whether one of the checks finds that writes wait for this host's broker."""
+    return any(isinstance(one, BrokerClockBack) and one.unfetched.replicas for one in checks)

@@ -17,7 +17,7 @@ from standfast.errors import UserError
 from standfastd.on_disk.layout import RUN
 from standfastd.probe import process
 from standfastd.probe.stuck_server import StuckServer
-from standfastd.probe.unfetched import Unfetched, report
+from standfastd.probe.unfetched import Unfetched
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from standfastd.kraft.image import Image
     from standfastd.probe.decide import Process
+    from standfastd.probe.turns import Watched
     from standfastd.servers.local import Server
 
 BEHIND = 10.0  # seconds: the clock catches up with less before a restart would be over
@@ -56,24 +57,6 @@ def fenced(broker: Server, image: Callable[[float], Image]) -> str:
     return ""
 
 
-def on_kraft(broker: Server, image: Callable[[float], Image]) -> Callable[[], str]:
-    """Return a check of both symptoms of a broker on KRaft."""
-    unfetched = Unfetched(broker, lambda: image(ANSWER))
-    return lambda: fenced(broker, image) or unfetched()
-
-
-def in_migration(
-    broker: Server, image: Callable[[float], Image], zookeeper: Callable[[], object]
-) -> Callable[[], str]:
-    """As `on_kraft`, for a broker that may also need ZooKeeper to start again."""
-
-    def of_both(seconds: float) -> Image:
-        zookeeper()
-        return image(seconds)
-
-    return on_kraft(broker, of_both)
-
-
 class ClockBack(StuckServer):
     """`symptom` says what is wrong just now, or "". A step of the clock is noted in `folder`, for
     the next probe.
@@ -85,7 +68,6 @@ class ClockBack(StuckServer):
     ) -> None:  # fmt: skip
         super().__init__(f"the clock of {server.unit}", server, ready, end)
         self._symptom, self._path = symptom, folder / f"clock-{server.kind}.toml"
-        self._is_broker = server.kind == "kafka"
         self._latest = self._noted = Latest()
         with suppress(UserError):
             self._latest = self._noted = textfile.read(self._path, Latest)
@@ -94,8 +76,7 @@ class ClockBack(StuckServer):
     def _stuck(self, main: Process | None, now: float) -> str:
         since, self._since = self._since, None
         if main is None or (behind := self._behind(main)) < BEHIND:
-            if self._is_broker:
-                report(())
+            self._not_checked()
             return ""
         if not (what := self._symptom()):
             return ""
@@ -103,6 +84,9 @@ class ClockBack(StuckServer):
         if time.monotonic() - self._since < PATIENCE:
             return ""
         return f"{what} after the clock was set back by over {behind:.0f} s"
+
+    def _not_checked(self) -> None:
+        """Called in each turn that does not ask for the symptom."""
 
     def _behind(self, main: Process) -> float:
         """Return by how many seconds the clock is behind the latest that this process has seen."""
@@ -114,3 +98,38 @@ class ClockBack(StuckServer):
                 textfile.write(self._path, f"start = {latest.start}\nclock = {latest.clock}\n")
                 self._noted = latest
         return self._latest.clock - clock
+
+
+class BrokerClockBack(ClockBack):
+    """Checks both symptoms of a broker. `quorum` raises OSError unless it could start again."""
+
+    def __init__(
+        self, broker: Watched, quorum: Callable[[], object], fenced: Callable[[], str] = lambda: ""
+    ) -> None:
+        super().__init__(broker.server, broker.ready, self._either)
+        self.unfetched, self._fenced = Unfetched(broker.server, quorum), fenced
+
+    def _either(self) -> str:
+        if what := self._fenced():
+            self._not_checked()  # no write waits for a fenced broker
+        return what or self.unfetched()
+
+    def _not_checked(self) -> None:
+        self.unfetched.forget()
+
+
+def on_kraft(broker: Watched, image: Callable[[float], Image]) -> BrokerClockBack:
+    """Return the check of a broker on KRaft."""
+    return BrokerClockBack(broker, lambda: image(ANSWER), lambda: fenced(broker.server, image))
+
+
+def in_migration(
+    broker: Watched, image: Callable[[float], Image], zookeeper: Callable[[], object]
+) -> BrokerClockBack:
+    """As `on_kraft`, for a broker that may also need ZooKeeper to start again."""
+
+    def of_both(seconds: float) -> Image:
+        zookeeper()
+        return image(seconds)
+
+    return on_kraft(broker, of_both)

@@ -39,16 +39,16 @@ UNSYNCHRONISED = 0x40  # STA_UNSYNC
 
 
 class Cluster(Turns):
-    """Looks every ten seconds. `disks` returns what is wrong with this machine's disks, and `held`
-    whether producers are held back.
+    """Looks every ten seconds. `disks` returns what is wrong with this machine's disks, `held`
+    whether producers are held back, and `stuck` whether writes wait for this machine's broker.
     """
 
     def __init__(
         self, host: Host, disks: Callable[[], Sequence[str]],
-        held: Callable[[], bool | None] = lambda: None,
+        held: Callable[[], bool | None] = lambda: None, stuck: Callable[[], bool] = lambda: False,
     ) -> None:  # fmt: skip
         super().__init__("the watch", EVERY)
-        self._host, self._disks, self._held = host, disks, held
+        self._host, self._disks, self._held, self._stuck = host, disks, held, stuck
         self._states = States(told(ALERTS))
         self._waiting: Mapping[str, float | None] | None = None
         self._weak: list[str] | None = None
@@ -114,9 +114,10 @@ class Cluster(Turns):
             title=quorum.TITLE,
             unlisted=tuple(name for name in host.ids if _unlisted(name, host.ids[name], brokers)),
         )
+        rung = figures.rung(seen, partitions or {}, host.ids, lowered)
         own = {
             "probe_timestamp_seconds": time.time(),
-            "cluster_state": figures.rung(seen, partitions or {}, host.ids, lowered),
+            "cluster_state": figures.DOWN if self._stuck() else rung,
             "clock_error_seconds": seen.clock,
         }
         if not asked_all:  # a registered broker may hang: the voters' machines report the cluster

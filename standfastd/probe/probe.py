@@ -33,7 +33,7 @@ from standfast.supervision import Stop, Watchdog, alarm, notify, over, say
 from standfastd.on_disk.layout import RUN
 from standfastd.probe import process
 from standfastd.probe.asker import Asker, disk
-from standfastd.probe.checks import by_mode
+from standfastd.probe.checks import by_mode, is_stuck
 from standfastd.probe.cluster_seen import Cluster
 from standfastd.probe.decide import PATIENCE, Action, History, Process, decide
 from standfastd.probe.deleting import Deleting
@@ -214,7 +214,8 @@ def watch(
         found = [trouble for one in watches for trouble in one.disks(time.monotonic())]
         return [space.warning, *found] if space and space.warning else found
 
-    cluster = Cluster(host, disks, lambda: space.held if space else None)
+    checks = by_mode(host, watches)
+    cluster = Cluster(host, disks, lambda: space.held if space else None, lambda: is_stuck(checks))
     threads += [
         Rounds(host.units),
         Machine(host),
@@ -222,7 +223,7 @@ def watch(
         *([space] if space else []),
         *([Deleting(host, policy)] if policy else []),
         *([TopicUsage(host, policy, cluster.is_first_broker)] if policy else []),
-        *by_mode(host, watches),
+        *checks,
     ]
     for thread in threads:
         thread.start()

@@ -31,19 +31,30 @@ class Unfetched:
     def __init__(self, broker: Server, quorum: Callable[[], object]) -> None:
         self._broker, self._quorum = broker, quorum
         self._behind: dict[str, int] = {}  # at the last call
+        self.replicas: list[str] | None = None  # as published
 
     def __call__(self) -> str:
         """Name the replicas that lack their leader's records, and got none since the last call."""
         before, self._behind = self._behind, {}
         with suppress(OSError):
             self._behind = self._lagging()
-        still = sorted(name for name, _ in self._behind.items() & before.items())
-        report(still)
+        self._publish(sorted(name for name, _ in self._behind.items() & before.items()))
         with suppress(OSError):
-            if still:
+            if self.replicas:
                 self._quorum()
-                return f"does not fetch {few(still)}"
+                return f"does not fetch {few(self.replicas)}"
         return ""
+
+    def forget(self) -> None:
+        """Take back what was found: it is not checked for now."""
+        self._behind = {}
+        self._publish([])
+
+    def _publish(self, replicas: list[str]) -> None:
+        """Tell `status` and the monitors, which would otherwise go by the ISR."""
+        if replicas != self.replicas:
+            publish("unfetched", (sample("broker_unfetched", 1, replica=name) for name in replicas))
+        self.replicas = replicas
 
     def _lagging(self) -> dict[str, int]:
         """Return the end of each in-sync replica that ends before its leader's."""
@@ -55,11 +66,6 @@ class Unfetched:
         ends = questions.each(lambda at, seconds: log_ends(at, leaders, seconds), others, ANSWER)
         own = log_ends(address, leaders, ANSWER)
         return {n: end for n, end in own.items() if end < ends.get(leaders[n], {}).get(n, 0)}
-
-
-def report(replicas: Iterable[str]) -> None:
-    """Tell `status` and the status page, which would otherwise go by the ISR."""
-    publish("unfetched", (sample("broker_unfetched", 1, replica=name) for name in replicas))
 
 
 def log_ends(address: str, partitions: Iterable[str], seconds: float) -> dict[str, int]:

@@ -3,7 +3,7 @@
 # `[@]` for the time that a rate is taken over.
 
 cluster:
-  State: [rung, "", "min(standfast_cluster_state{@})"]
+  State: [rung, "", &rung "3 * group(standfast_broker_unfetched{@}) or min(standfast_cluster_state{@})"]
   Brokers: [none, "", "max(sum by (host) (standfast_broker_up{@}))"]
   Controllers: [none, "", "sum(kafka_active_controller{@})"]
   Offline partitions: [wrong, "", "max(kafka_offline_partitions{@})"]
@@ -81,11 +81,11 @@ stream:
   Sinks that take records: [none, "{{collector}}", "min by (collector) (standfast_collector_sink_up{@})"]
 
 ladder:
-  State: [rung, "", "min(standfast_cluster_state{@})"]
+  State: [rung, "", *rung]
   Topics that a last stand has lowered: [wrong, "", "max(standfast_guardian_lowered_topics{@})"]
   Servers that a gate holds: [wrong, "", "sum(standfast_gate_holds{@})"]
   Alarms that could not be handed on: [wrong, "", "sum(standfast_alarms_untold{@})"]
-  The rung: [rung, state, "min(standfast_cluster_state{@})"]
+  The rung: [rung, state, *rung]
   Machines that answer: [none, "{{host}}", "up{@}"]
   Replicas in sync: [percentunit, "{{machine}}", "max by (machine) (standfast_broker_in_sync_replicas{@} / standfast_broker_replicas{@})"]
   Partitions at min ISR: [none, "{{host}}", "kafka_at_min_isr_partitions{@}"]

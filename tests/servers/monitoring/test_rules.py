@@ -18,8 +18,10 @@ from standfastctl import connect
 from standfastctl.cluster.files.render import file_sets
 from standfastctl.cluster.files.templating import as_yaml
 from standfastctl.cluster.monitoring.agent import beans, metrics
+from standfastctl.cluster.monitoring.dashboards import dashboards
 from standfastctl.cluster.monitoring.rules import RAISED, Alarm, alarms, rules
 from standfastctl.tasks.monitoring import scrape_config
+from standfastd.page import history
 from tests.unit.verify_base import ARTIFACTS, lab
 
 PROMTOOL = connect.ROOT / "build/promtool"
@@ -93,6 +95,26 @@ def test_an_alarm_that_came_and_went_between_two_scrapes_fires(tmp_path: Path) -
         'standfast_alarm_timestamp_seconds{cause="last-stand"}': "_ _ 110x7",
     }
     assert tried(tmp_path, rules(lab()), trial(alarms()[0], series, range(2, 3))) == ""
+
+
+def test_one_hosts_stuck_follower_is_down_in_grafana_and_in_the_history(tmp_path: Path) -> None:
+    series = {
+        "standfast_cluster_state": "0 0 3 0",
+        'standfast_cluster_state{host="kafka2"}': "0 3 0 0",
+        "standfast_probe_timestamp_seconds": "0+60x3",
+        'standfast_broker_unfetched{replica="trades-0"}': "_ _ 1 stale",
+    }
+    panels = [panel for one in dashboards().values() for panel in one["panels"]]
+    asked = [target["expr"] for panel in panels for target in panel["targets"]]
+    states = [one.replace("$cluster", "lab") for one in asked if "cluster_state" in one]
+    assert states
+    expected = [
+        {"expr": one, "eval_time": f"{minute}m", "exp_samples": [{"value": rung}]}
+        for one in (history.STATE, *states)
+        for minute, rung in enumerate((0, 0, 3, 0))
+    ]
+    test = trial(alarms()[0], series, range(0)) | {"promql_expr_test": expected}
+    assert tried(tmp_path, rules(lab()), test) == ""
 
 
 def test_braces_in_the_runbooks_address_stay_text(tmp_path: Path) -> None:

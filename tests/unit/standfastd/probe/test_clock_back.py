@@ -102,4 +102,4 @@ def test_a_broker_is_killed_only_when_the_active_controller_keeps_it_fenced(worl
 def test_each_server_is_checked(own):
     host = Host("h", servers={own.kind: own}, metadata="kraft", controllers=(CONTROLLER.named,))
     watch = probe.Watch(own, 1.0, lambda _: None, 12.0, None)
-    assert ClockBack in map(type, by_mode(host, [watch]))
+    assert any(isinstance(one, ClockBack) for one in by_mode(host, [watch]))

@@ -11,9 +11,9 @@ from standfast.common.servers.questions import Metadata, Partition
 from standfastctl.cluster.observed.snapshot import snapshot
 from standfastctl.queries import look
 from standfastd.on_disk.layout import RUN
-from standfastd.probe import probe, unfetched
-from standfastd.probe.checks import by_mode
-from standfastd.probe.clock_back import ClockBack
+from standfastd.probe import cluster_figures, cluster_seen, probe, unfetched
+from standfastd.probe.checks import by_mode, is_stuck
+from standfastd.probe.clock_back import BrokerClockBack, ClockBack
 from standfastd.probe.unfetched import Unfetched
 from standfastd.quorum.interface import Unknown
 from standfastd.servers.local import Host, Server
@@ -95,7 +95,7 @@ def test_a_broker_is_checked_in_each_mode_while_it_could_start_again(
         quorum.side_effect = None
 
 
-@pytest.mark.parametrize("end", ["it fetches", "it is killed", "it leaves the ISR"])
+@pytest.mark.parametrize("end", ["it fetches", "it is killed", "it is fenced", "it leaves the ISR"])
 def test_status_says_that_writes_fail_until_that_is_over(world, monkeypatch, tmp_path, end):
     def verdict():
         answers["machines"]["kafka1"]["unfetched"] = look.unfetched()
@@ -105,7 +105,9 @@ def test_status_says_that_writes_fail_until_that_is_over(world, monkeypatch, tmp
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     within = Path(look.UNFETCHED).relative_to(RUN / "probe")
     monkeypatch.setattr(look, "UNFETCHED", tmp_path / within)
-    world.no_quorum = Unknown()  # so nobody restarts it
+    watch = SimpleNamespace(server=BROKER, ready=lambda: None)
+    check = BrokerClockBack(watch, Mock(side_effect=Unknown), lambda: world.fenced)
+    world.symptom, world.fenced = check._symptom, ""  # no quorum, so nobody restarts it
     assert [world.symptom(), verdict().state, world.symptom()] == ["", "full", ""]
     assert verdict().line.startswith("down: writes fail on trades")
     assert "kafka on kafka1 stopped fetching" in verdict().line
@@ -113,7 +115,24 @@ def test_status_says_that_writes_fail_until_that_is_over(world, monkeypatch, tmp
         world.ends["h:1"] += 1
         world.symptom()
     elif end == "it is killed":
-        ClockBack(BROKER, lambda: None, world.symptom, folder=tmp_path).turn(0)
+        check.turn(0)
+    elif end == "it is fenced":
+        world.fenced = "stays fenced"
+        world.symptom()
     else:
         answers["topics"]["topics"]["trades"]["partitions"][0] = [2, [1, 2, 3], [2, 3]]
     assert verdict().state != "down"
+
+
+def test_its_machine_publishes_the_state_down(world, monkeypatch):
+    def published():
+        world.symptom()
+        cluster._servers()
+        return {one.name: one.value for one in publish.call_args.args[1]}["standfast_cluster_state"]
+
+    check = BrokerClockBack(SimpleNamespace(server=BROKER, ready=None), Mock())
+    cluster = cluster_seen.Cluster(Host("h"), list, stuck=lambda: is_stuck([check]))
+    world.symptom, publish = check.unfetched, Mock()
+    monkeypatch.setattr(cluster_seen, "publish", publish)
+    monkeypatch.setattr(cluster_figures, "rung", lambda *_: cluster_figures.FULL)
+    assert [published(), published()] == [cluster_figures.FULL, cluster_figures.DOWN]
