@@ -53,6 +53,10 @@ MEMORY_MB = 2048
 # The defences against speculative execution cost much in an emulator, which does not speculate.
 # So does each reading of a clock other than the TSC.
 KERNEL_OPTIONS = "root=/dev/vda console=ttyS0 enforcing=1 mitigations=off tsc=reliable"
+# The kernel shares the CPU by sessions (autogroup). A container has one for each service, and the
+# whole guest only one: it would starve beside them.
+NICE = -10
+FAIR_SHARE = f"{{ echo {NICE} > /proc/self/autogroup; }} 2>/dev/null; nice -n {NICE}"
 
 
 def layer(module: str, base: Path, say: Callable[[str], None]) -> Path:
@@ -110,7 +114,7 @@ def start(plan: Plan, machine: Machine) -> None:
         "-device", "virtio-rng-pci",
     ]  # fmt: skip
     time_server = [sys.executable, "-m", "standfastctl.lab.time_server", str(plan.controller)]
-    both = f"{shlex.join(time_server)} & {shlex.join(qemu)}; kill $!"
+    both = f"{shlex.join(time_server)} & {FAIR_SHARE} {shlex.join(qemu)}; kill $!"
     command = network.command_in(plan.title, "sh", "-c", both)
     with plan.console_of(name).open("ab") as console:
         subprocess.run(

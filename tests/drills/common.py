@@ -42,11 +42,13 @@ def said(entry: Entry) -> None:
 
 @contextmanager
 def loaded(
-    cluster: Cluster, lab: Lab, folder: Path, say: Callable[[Entry], None] = said
+    cluster: Cluster, lab: Lab, folder: Path, say: Callable[[Entry], None] = said, thin=False
 ) -> Iterator[Ground]:
     """The lab under a load of the topic trades; afterwards it is whole again."""
     with Stream(cluster, folder, rate=100, name="drill") as stream:
         it = Ground(cluster, lab, stream, folder / "faults.jsonl", say)
+        if thin:
+            stream.thin()
         stream.start()
         try:
             it.in_sync()

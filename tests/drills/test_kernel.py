@@ -67,7 +67,7 @@ def cluster(cluster: Cluster, module: str, tmp_path_factory: pytest.TempPathFact
 @pytest.fixture(scope="module")
 def ground(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
     """One load, from the roll to the last test."""
-    with loaded(cluster, Lab.load(cluster.path), tmp_path_factory.mktemp("load")) as it:
+    with loaded(cluster, Lab.load(cluster.path), tmp_path_factory.mktemp("load"), thin=True) as it:
         yield it
 
 
