@@ -51,11 +51,16 @@ FILL = f"""
 """
 MEMORY_MB = 2048
 # The defences against speculative execution cost much in an emulator, which does not speculate.
-# So does each reading of a clock other than the TSC.
-KERNEL_OPTIONS = "root=/dev/vda console=ttyS0 enforcing=1 mitigations=off tsc=reliable"
+# So does each reading of a clock other than the TSC. On a busy machine the timer's check at boot
+# can fail.
+KERNEL_OPTIONS = (
+    "root=/dev/vda console=ttyS0 enforcing=1 mitigations=off tsc=reliable no_timer_check"
+)
+# With ERMS, the kernel and libc copy memory by an instruction that QEMU emulates byte by byte.
+CPU = "max,la57=off,erms=off"
 # The kernel shares the CPU by sessions (autogroup). A container has one for each service, and the
-# whole guest only one: it would starve beside them.
-NICE = -10
+# whole guest only one: it would starve beside them. With more weight, it starves starting brokers.
+NICE = -6
 FAIR_SHARE = f"{{ echo {NICE} > /proc/self/autogroup; }} 2>/dev/null; nice -n {NICE}"
 
 
@@ -104,7 +109,7 @@ def start(plan: Plan, machine: Machine) -> None:
     (inside := hosts.group(plan, name) / "payload").mkdir()  # which `freeze` stops
     qemu = [
         "qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", "stdio",
-        "-accel", "tcg,thread=multi", "-cpu", "max,la57=off", "-smp", "2", "-m", str(MEMORY_MB),
+        "-accel", "tcg,thread=multi", "-cpu", CPU, "-smp", "2", "-m", str(MEMORY_MB),
         "-kernel", str(max(boot.glob("vmlinuz-*"))), "-initrd", str(max(boot.glob("initrd.img-*"))),
         "-append", f"{KERNEL_OPTIONS} security={machine.guest}",
         # This machine outlives the guest's power cut, so it need not flush.
