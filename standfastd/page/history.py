@@ -14,6 +14,7 @@ from urllib.parse import urlencode
 
 from standfast.common.metrics.text import Sample
 from standfastd.page.sight import STATES, Config, Series, Sight, subject
+from standfastd.page.view import FRESH
 from standfastd.probe.cluster_alarms import LATE
 from standfastd.probe.cluster_figures import DOWN
 from standfastd.timeline.events import Event, event
@@ -22,9 +23,9 @@ PATIENCE = 10.0  # seconds for one answer
 SCRAPE = 15  # seconds
 POINTS, FINE = 240, 5760  # points of a plot; points for finding events (a day's scrapes)
 NOW = '{__name__=~"standfast_.+|ALERTS", __name__!="standfast_event_timestamp_seconds"}'
-FRESH = "and on (host) time() - standfast_probe_timestamp_seconds < 60"
+LIVE = f"and on (host) time() - standfast_probe_timestamp_seconds < {FRESH}"
 RUNG = (  # as View.state
-    f"({DOWN} * group(standfast_broker_unfetched {FRESH}) or min(standfast_cluster_state {FRESH}))"
+    f"({DOWN} * group(standfast_broker_unfetched {LIVE}) or min(standfast_cluster_state {LIVE}))"
 )
 UNSTORED = (
     f"standfast_consumer_lag_seconds > {LATE} or standfast_collector_sink_up == 0"

@@ -31,7 +31,8 @@ class Unfetched:
     def __init__(self, broker: Server, quorum: Callable[[], object]) -> None:
         self._broker, self._quorum = broker, quorum
         self._behind: dict[str, int] = {}  # at the last call
-        self.replicas: list[str] | None = None  # as published
+        self.replicas: list[str] = []
+        self._published: list[str] | None = None
 
     def __call__(self) -> str:
         """Name the replicas that lack their leader's records, and got none since the last call."""
@@ -52,9 +53,10 @@ class Unfetched:
 
     def _publish(self, replicas: list[str]) -> None:
         """Tell `status` and the monitors, which would otherwise go by the ISR."""
-        if replicas != self.replicas:
-            publish("unfetched", (sample("broker_unfetched", 1, replica=name) for name in replicas))
         self.replicas = replicas
+        samples = (sample("broker_unfetched", 1, replica=name) for name in replicas)
+        if replicas != self._published and publish("unfetched", samples):
+            self._published = replicas
 
     def _lagging(self) -> dict[str, int]:
         """Return the end of each in-sync replica that ends before its leader's."""

@@ -72,15 +72,18 @@ def _unescaped(found: re.Match[str]) -> str:
 
 def publish(
     name: str, samples: Iterable[Sample], meanings: Mapping[str, str] | None = None
-) -> None:
-    """Replace what this service published under `name`. Does nothing outside a systemd unit."""
+) -> bool:
+    """Replace what this service published under `name`, and return whether that was written.
+    Does nothing outside a systemd unit.
+    """
     if home := os.environ.get("RUNTIME_DIRECTORY"):
-        write(Path(home, "metrics", f"{name}.prom"), text(samples, meanings))
+        return write(Path(home, "metrics", f"{name}.prom"), text(samples, meanings))
+    return False
 
 
-def write(path: Path, content: str) -> None:
-    """Write a file for everybody to read, by a rename. A failure is logged once an hour and raises
-    nothing: no work stops for its metrics.
+def write(path: Path, content: str) -> bool:
+    """Write a file for everybody to read, by a rename. A failure is logged once an hour and returns
+    False: no work stops for its metrics.
     """
     partial = path.with_name(f".{path.name}.new")
     try:
@@ -93,3 +96,5 @@ def write(path: Path, content: str) -> None:
     except OSError as error:
         if _saying.now(str(path), ""):
             say(f"metrics: {path}: {error.strerror}", 4)
+        return False
+    return True

@@ -124,6 +124,17 @@ def test_status_says_that_writes_fail_until_that_is_over(world, monkeypatch, tmp
     assert verdict().state != "down"
 
 
+def test_a_finding_that_could_not_be_written_is_written_later(world, monkeypatch, tmp_path):
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
+    file, in_the_way = tmp_path / "metrics/unfetched.prom", tmp_path / "metrics/.unfetched.prom.new"
+    world.symptom()
+    in_the_way.mkdir()
+    assert (world.symptom(), file.read_text()) == ("does not fetch trades-0", "")
+    in_the_way.rmdir()
+    world.symptom()
+    assert "trades-0" in file.read_text()
+
+
 def test_its_machine_publishes_the_state_down(world, monkeypatch):
     def published():
         world.symptom()
