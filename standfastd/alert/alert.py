@@ -214,8 +214,8 @@ class Alert:
         for cause, known in self.book.causes.items():
             found.append(sample("alarm_active", known.stands(time.time()), cause=cause))
             found.append(sample("alarm_timestamp_seconds", known.at, cause=cause))
-        if self._saying.now("alarms.prom", str(found)):
-            publish("alarms", found)
+        if self._saying.now("alarms.prom", str(found)) and not publish("alarms", found):
+            self._saying.over("alarms.prom")
 
     def _status(self) -> str:
         waiting = sum(known.waits() for known in self.book.causes.values())

@@ -107,7 +107,8 @@ class Guardian:
         self._start: int | None = None  # when this host's broker started (ns)
         self._met: frozenset[int] = frozenset()  # the brokers that answered since then
         self._machines = Machines(config.brokers, (*config.zookeeper, *config.controllers))
-        self._dead: frozenset[int] = frozenset()  # as the collectors were told
+        self._dead: frozenset[int] = frozenset()
+        self._told = self._dead  # to the collectors
         self._ended: frozenset[int] = frozenset()  # seen without a session during this silence
         self._hurried = False
         self._saying = Sparing(HOUR)
@@ -140,7 +141,8 @@ class Guardian:
         lowered = len(self._shown.topics) if self._shown else 0
         if self._saying.now("metrics", f"{informed} {lowered}"):
             known = sample("guardian_informed", informed)
-            publish("guardian", [known, sample("guardian_lowered_topics", lowered)])
+            if not publish("guardian", [known, sample("guardian_lowered_topics", lowered)]):
+                self._saying.over("metrics")
 
     def turn(self) -> Action:
         """Look once, act on the decision, and return the action. Raises Unknown."""
@@ -210,9 +212,10 @@ class Guardian:
         self._machines.watch(missing | quiet)
         gone = self._machines.silent()
         self._hurried = bool((quiet | (missing - gone)) - self._machines.answering())
-        if missing & gone != self._dead:
-            self._dead = missing & gone
-            dead_hosts.publish(self.config.brokers[number] for number in sorted(self._dead))
+        self._dead = missing & gone
+        addresses = (self.config.brokers[number] for number in sorted(self._dead))
+        if self._dead != self._told and dead_hosts.publish(addresses):
+            self._told = self._dead
         return gone
 
     def _meet(self, missing: frozenset[int], registered: frozenset[int]) -> frozenset[int]:

@@ -18,10 +18,13 @@ FILE = Path("/run/standfast/guardian/dead-hosts")
 LAST_STAND = FILE.with_name("last-stand.json")  # exists while min ISR is lowered
 
 
-def publish(brokers: Iterable[str]) -> None:
-    """Replace the list of brokers ("host:port"). Does nothing outside a systemd unit."""
+def publish(brokers: Iterable[str]) -> bool:
+    """Replace the list of brokers ("host:port"), and return whether it was written.
+    Does nothing outside a systemd unit.
+    """
     if home := os.environ.get("RUNTIME_DIRECTORY"):
-        write(Path(home, FILE.name), "\n".join(brokers))
+        return write(Path(home, FILE.name), "\n".join(brokers))
+    return False
 
 
 def read() -> set[str]:

@@ -498,6 +498,25 @@ def test_a_host_is_named_dead_while_it_has_no_session_and_its_machine_is_silent(
     assert named == [set(), set(), {"1:1"}, set()]
 
 
+@pytest.mark.parametrize("name", ["dead-hosts", "metrics/guardian.prom"])
+def test_a_file_is_written_again_only_after_a_failed_write(place, monkeypatch, name):
+    def turn():
+        it.turn()
+        it._publish(informed=True)
+
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(place.folder))
+    place.registered, place.off = frozenset({2, ME}), frozenset({1})
+    it, file = place.start(), place.folder / name
+    file.mkdir(parents=True)
+    turn()
+    file.rmdir()
+    turn()
+    assert file.read_text()
+    file.unlink()
+    turn()
+    assert not file.exists()
+
+
 def test_it_looks_more_often_only_while_a_death_is_undecided(place):
     it, hurried = place.start(), []
     for registered, quiet, off in (
